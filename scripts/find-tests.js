@@ -47,7 +47,7 @@ export const OTHER_NAMES = {
   'src/key-file/format': ['key-file'],
   'src/load': ['interop/load', 'cli/bench'],
   'src/loader': ['startup', 'end-to-end'],
-  'src/member/lab': ['host/lab'],
+  'src/member/checkpoints': ['host/controls'],
   'src/simulator/node': ['simulator/real-io', 'simulator/simulate'],
   'src/tasks': ['host/auth', 'host/cluster/damaged-members', 'host/data', 'host/tls', 'cli/snapshot'],
   'src/tsconfig': ['package'],

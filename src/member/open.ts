@@ -14,7 +14,7 @@ import { electionTicksOf, type MemberBoot, type MemberIdentity } from '../transp
 import { Histogram, MetricCells, Scalar } from '../transport/metric-cells.js';
 import { QUOTA_BYTES_DEFAULT } from '../wire/quota.js';
 import { type Applier, createApplier } from './apply/applier.js';
-import { Checkpoints, type RestoredCheckpoint } from './lab/checkpoints.js';
+import { Checkpoints, type RestoredCheckpoint } from './checkpoints.js';
 import { forceCommit, readConfChanges } from './log/forced-entries.js';
 import type { RaftLogOptions } from './log/log-open.js';
 import { RaftLog } from './log/raft-log.js';

@@ -11,7 +11,7 @@ import { decodeLeaseRecord, leaseKey } from '../wire/lease-record.js';
 import { decode } from '../wire/schema.js';
 import { isAlarmKey, isKeyOfName } from '../wire/stored-keys.js';
 import { decodeRole, decodeUser, ENABLED_KEY, REVISION_KEY } from './auth/records.js';
-import { checkpointKey, HISTORY_KEY } from './lab/checkpoints.js';
+import { checkpointKey, HISTORY_KEY } from './checkpoints.js';
 import { decodeMemberRecord } from './membership/member-record.js';
 import { CLUSTER_VERSION_KEY, DOWNGRADE_KEY } from './membership/members.js';
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from './mvcc/storage.js';
@@ -29,7 +29,7 @@ const KEY_CHECKS: Record<Table, KeyCheck> = {
   auth: fixedKeys(ENABLED_KEY, REVISION_KEY),
   authUsers: (key, value) => isKeyOfName(key, decodeUser(value).name),
   authRoles: (key, value) => isKeyOfName(key, decodeRole(value).name),
-  lab: (key, value) => equalBytes(key, HISTORY_KEY) || isCheckpoint(key, value),
+  checkpoints: (key, value) => equalBytes(key, HISTORY_KEY) || isCheckpoint(key, value),
 };
 
 /** Throws StorageError `corrupt` if a key of a small table is not the one that was written. */

@@ -70,7 +70,7 @@ export class SimulatedCluster {
   readonly members: SimulatedMember[] = [];
   readonly time: VirtualTime;
   readonly trace = new Trace();
-  /** How far the lab has advanced the clock of leases and tokens. */
+  /** How far the host has advanced the clock of leases and tokens. */
   readonly clockOffset = new ClockOffset();
   readonly settings: MemberSettings;
   readonly #options: ClusterOptions;

@@ -294,8 +294,8 @@ export interface ThreadControl {
    * `isShared` closes the member's files.
    */
   run(number: number, isShared: boolean): Promise<RunEnd>;
-  /** Returns whether the thread uses little enough memory to be pooled for another cluster. */
-  isPoolable(): boolean;
+  /** Returns whether the thread uses little enough memory to be kept for another cluster. */
+  isReusable(): boolean;
   /** Terminates a thread that runs no member. */
   end(): void;
 }

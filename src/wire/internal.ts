@@ -43,8 +43,8 @@ export const InternalField = {
   ClusterMemberAttrSet: 1301,
   DowngradeInfoSet: 1302,
   DowngradeVersionTest: 9900,
-  /** kvorum's own: a LabRequest. */
-  Lab: 9901,
+  /** kvorum's own: a HostRequest that creates, restores or releases a checkpoint. */
+  Checkpoint: 9901,
 } as const;
 export type InternalField = (typeof InternalField)[keyof typeof InternalField];
 

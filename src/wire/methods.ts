@@ -79,8 +79,8 @@ export const Method = {
   KvRangeStream: 52,
   /** Internal, from host to member: queries a user's password hash. */
   AuthPassword: 60,
-  /** Internal, from host to member: a LabRequest. */
-  Lab: 61,
+  /** Internal, from host to member: checkpoints, the clock, forks and other requests of the host. */
+  HostRequest: 61,
 } as const;
 export type Method = (typeof Method)[keyof typeof Method];
 

@@ -353,14 +353,14 @@ test('transaction ranges are read in chunks at one revision, and restart after a
 test('a checkpoint restore voids stale member-initiated entries, but not client requests', async context => {
   const fixture = await createFixture(context);
   fixture.turn();
-  const lab = (request: MessageInput<'kvorumpb.LabRequest'>) =>
-    [InternalField.Lab, encode('kvorumpb.LabRequest', { session: 1n, ...request })] as const;
+  const checkpoint = (request: MessageInput<'kvorumpb.HostRequest'>) =>
+    [InternalField.Checkpoint, encode('kvorumpb.HostRequest', { session: 1n, ...request })] as const;
   const alarm = { action: AlarmAction.Activate, memberID: 7n, alarm: AlarmType.NoSpace };
   const requests = [
     [InternalField.LeaseGrant, encode('etcdserverpb.LeaseGrantRequest', { ID: 5n, TTL: 60n })],
     [InternalField.Put, encodePut('leased', 'x', { lease: { id: 5n } })],
-    lab({ number: 1, keep: true }),
-    lab({ number: 2, restore: 1 }),
+    checkpoint({ number: 1, keep: true }),
+    checkpoint({ number: 2, restore: 1 }),
     [InternalField.LeaseRevoke, encode('kvorumpb.LeaseExpiry', { ID: 5n, restores: 0 })],
     [InternalField.Alarm, encode('kvorumpb.ConditionalAlarm', { ...alarm, restores: 0 })],
     [InternalField.LeaseRevoke, encode('etcdserverpb.LeaseRevokeRequest', { ID: 5n })],

@@ -26,7 +26,7 @@ const ONE_THREAD_FILES = [
   'client/system-failover',
   'host/cluster/system-cluster',
   'host/cluster/system-membership',
-  'host/lab/system-checkpoints',
+  'host/controls/system-checkpoints',
 ];
 /** The soak repeats these, too. */
 const MORE_ONE_THREAD_FILES = [
@@ -37,10 +37,10 @@ const MORE_ONE_THREAD_FILES = [
   'host/cluster/long-restarts',
   'host/cluster/system-backups',
   'host/cluster/system-partitions',
-  'host/lab/long-checkpoints',
-  'host/lab/system-clock',
-  'host/lab/system-disks',
-  'host/lab/system-fork',
+  'host/controls/long-checkpoints',
+  'host/controls/system-clock',
+  'host/controls/system-disks',
+  'host/controls/system-fork',
   'host/leases/long-real-time',
   'host/leases/system-leases',
   'host/maintenance/long-background',

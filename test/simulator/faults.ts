@@ -16,7 +16,7 @@ import { EventCounts } from '../support/required-events.js';
 import type { Caller } from './caller.js';
 import type { FaultContext } from './fault-context.js';
 import { Violation } from './history.js';
-import type { Lab } from './lab.js';
+import type { HostRequests } from './host-requests.js';
 import { MajorityProgress, type WriteFault } from './majority-progress.js';
 import { FAULT_KINDS, type Fault, type FaultKind } from './plan.js';
 import { Replacements } from './replacements.js';
@@ -43,7 +43,7 @@ export class Faults {
   readonly #caller: Caller;
   readonly #watchers: Watchers;
   readonly #context: FaultContext;
-  readonly #lab: Lab;
+  readonly #hostRequests: HostRequests;
   readonly #replacements: Replacements;
   readonly #walDamage: WalDamage;
   /** The latest check of a majority's progress. No fault begins while it runs. */
@@ -51,9 +51,9 @@ export class Faults {
   /** Number of injected faults, by kind. */
   readonly counts = new EventCounts<FaultKind>();
 
-  constructor(context: FaultContext, watchers: Watchers, lab: Lab) {
+  constructor(context: FaultContext, watchers: Watchers, hostRequests: HostRequests) {
     const { cluster, caller } = context;
-    this.#lab = lab;
+    this.#hostRequests = hostRequests;
     this.#cluster = cluster;
     this.#caller = caller;
     this.#watchers = watchers;
@@ -129,7 +129,7 @@ export class Faults {
     },
     'idle time': prng => {
       const forMs = IDLE_MS.min + prng.nextBelow(IDLE_MS.spread);
-      this.#lab.clientsWaitUntilMs = this.#cluster.time.nowMs + forMs;
+      this.#hostRequests.clientsWaitUntilMs = this.#cluster.time.nowMs + forMs;
       const kinds = prng.nextBelow(3) === 0 ? (['hang'] as const) : NESTED_KINDS;
       this.#context.later(forMs - prng.nextBelow(1_000), () => this.#beginOneOf(kinds, prng));
     },
@@ -253,10 +253,10 @@ export class Faults {
       // A configuration change takes a few disk calls on each member.
       for (const { disk } of this.#cluster.up) if (prng.nextBelow(2) === 0) disk.cutAfter(prng.nextBelow(12));
     },
-    checkpoints: prng => this.#lab.checkpoints(prng),
-    'twin checkpoints': prng => this.#lab.twinCheckpoints(prng),
-    'checkpoint in an index snapshot': prng => this.#lab.checkpointInIndexSnapshot(prng),
-    'clock jump': prng => this.#lab.jump(prng),
+    checkpoints: prng => this.#hostRequests.checkpoints(prng),
+    'twin checkpoints': prng => this.#hostRequests.twinCheckpoints(prng),
+    'checkpoint in an index snapshot': prng => this.#hostRequests.checkpointInIndexSnapshot(prng),
+    'clock jump': prng => this.#hostRequests.jump(prng),
     storm: prng => {
       for (let left = 2 + prng.nextBelow(3); left > 0; left -= 1) this.#beginOneOf(NESTED_KINDS, prng);
       this.#context.later(prng.nextBelow(4_000), () => this.#checkMajorityProgress(prng));

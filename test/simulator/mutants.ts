@@ -586,14 +586,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     seed: 1,
   },
   'only the newest checkpoint holds back compaction': {
-    file: 'lab/checkpoints',
+    file: 'checkpoints',
     from: '...holding.map(',
     to: '...holding.slice(-1).map(',
     by: ['invariant'],
     seed: 85,
   },
   'a restore keeps a checkpoint of the same revision with a later compaction': {
-    file: 'lab/checkpoints',
+    file: 'checkpoints',
     from: ' || other.compactRevision > checkpoint.compactRevision',
     to: '',
     by: ['hashes'],

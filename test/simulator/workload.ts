@@ -20,7 +20,7 @@ import { FaultContext } from './fault-context.js';
 import { Faults } from './faults.js';
 import { FinalChecks } from './final-checks.js';
 import { revisionOf, Violation } from './history.js';
-import { Lab } from './lab.js';
+import { HostRequests } from './host-requests.js';
 import { LeaseClients } from './lease-clients.js';
 import { Logins } from './logins.js';
 import type { Plan } from './plan.js';
@@ -78,7 +78,7 @@ class Workload {
   readonly #logins: Logins;
   readonly #snapshots: Snapshots;
   readonly #context: FaultContext;
-  readonly #lab: Lab;
+  readonly #hostRequests: HostRequests;
   readonly #faults: Faults;
   readonly #prng: Prng;
   #begun = 0;
@@ -96,8 +96,8 @@ class Workload {
     this.#logins = new Logins(cluster, this.#caller, prng, events);
     this.#snapshots = new Snapshots(cluster, this.#caller, prng);
     this.#context = new FaultContext(cluster, this.#caller, this.#requests, events);
-    this.#lab = new Lab(this.#context, this.#leaseClients, this.#logins);
-    this.#faults = new Faults(this.#context, this.#watchers, this.#lab);
+    this.#hostRequests = new HostRequests(this.#context, this.#leaseClients, this.#logins);
+    this.#faults = new Faults(this.#context, this.#watchers, this.#hostRequests);
   }
 
   run(): Outcome {
@@ -124,7 +124,7 @@ class Workload {
     cluster.log('all faults are healed');
     this.#logins.end();
     this.#faults.heal();
-    this.#until(120_000, 'checkpoint operations or clock jumps do not end', () => this.#lab.isIdle);
+    this.#until(120_000, 'checkpoint operations or clock jumps do not end', () => this.#hostRequests.isIdle);
     const isHealthy = () =>
       this.#faults.areOver && cluster.present.every(({ isUp, isReady, isStopping }) => isUp && isReady && !isStopping);
     this.#until(60_000, 'not all members are ready although everything is healed', isHealthy);
@@ -191,7 +191,7 @@ class Workload {
   #next(): void {
     if (this.#begun >= this.#plan.calls) return;
     const { time, up } = this.#cluster;
-    if (time.nowMs < this.#lab.clientsWaitUntilMs) {
+    if (time.nowMs < this.#hostRequests.clientsWaitUntilMs) {
       time.after(10, () => this.#next());
       return;
     }
@@ -268,8 +268,8 @@ class Workload {
   /** Once checkpoints no longer hold back compactions, all members end up with the same records and tables. */
   #compareStores(): void {
     const { time, present } = this.#cluster;
-    this.#lab.releaseAll();
-    this.#until(60_000, 'checkpoints are not released', () => this.#lab.isIdle);
+    this.#hostRequests.releaseAll();
+    this.#until(60_000, 'checkpoints are not released', () => this.#hostRequests.isIdle);
     // Hashes differ for a moment while a lease expires or a compaction runs.
     for (const untilMs = time.nowMs + 20_000; ; this.#cluster.run(time.nowMs + 230, () => false)) {
       const hashes: unknown[] = [];

@@ -4,7 +4,7 @@ import { METHODS, Method, methodByNumber, methodByPath, unknownMethodText } from
 
 test('every method has exactly one row and is found by path and by number', () => {
   // Internal host-to-member methods have no path.
-  const inner: readonly number[] = [Method.AuthPassword, Method.Lab];
+  const inner: readonly number[] = [Method.AuthPassword, Method.HostRequest];
   const served = Object.values(Method).filter(method => !inner.includes(method));
   assert.equal(METHODS.length, served.length);
   assert.deepEqual(

@@ -1,6 +1,6 @@
 /**
  * Advances the clock of leases, tokens and auto-compaction, from the expiry of one lease to the next. The leader runs
- * each step (member/calls/lab.ts); the host sends it the leases that the clients of the other members keep alive.
+ * each step (member/calls/host-requests.ts); the host sends it the leases that the clients of the other members keep alive.
  * Before the first step, third-party clients have to show which leases they keep alive (renewal-check.ts).
  *
  * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
@@ -14,8 +14,8 @@ import { poll } from '../../runtime/retry.js';
 import { anyOf, arrayOf, BOOLEAN, BYTES, ID, NUMBER } from '../../runtime/value-rules.js';
 import { checkOptionsArgument, nullableRules } from '../arguments.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
+import type { HostRequest, HostRequests, HostResponse } from './host-requests.js';
 import type { HostedCluster, HostedMember } from './hosted-cluster.js';
-import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import { createUndecidedError, findNamedLeases, type LeaseNames, type NamedLeases } from './named-leases.js';
 import { RenewalCheck } from './renewal-check.js';
 import type { AdvanceOptions, AdvanceResult } from './test-cluster.js';
@@ -50,12 +50,12 @@ const NO_NAMED_LEASES: NamedLeases = { keep: new Set(), expire: new Set() };
 export class ClusterClock<Member extends HostedMember> {
   /** The cluster's own clients that keep a lease alive. */
   readonly leaseHolders = new Set<LeaseHolder>();
-  readonly #requests: LabRequests<Member>;
+  readonly #requests: HostRequests<Member>;
   readonly #cluster: HostedCluster<Member>;
   /** Whether a fault may have kept a lease holder from learning what the last `advance` did. */
   #isReportPending = false;
 
-  constructor(requests: LabRequests<Member>, cluster: HostedCluster<Member>) {
+  constructor(requests: HostRequests<Member>, cluster: HostedCluster<Member>) {
     this.#requests = requests;
     this.#cluster = cluster;
   }
@@ -208,7 +208,7 @@ export class ClusterClock<Member extends HostedMember> {
     await Promise.race([roundTrips, sleep(this.#cluster.clock, ROUND_TRIP_MS_MAX, { ref: false })]);
   }
 
-  async #step(leader: Member, jump: Jump, isDryRun = false): Promise<LabResponse> {
+  async #step(leader: Member, jump: Jump, isDryRun = false): Promise<HostResponse> {
     const followers = this.#requests.topology.connectedTo(leader).filter(member => member !== leader);
     const held = await this.#listKeptAlive(followers);
     const pass = {
@@ -222,7 +222,7 @@ export class ClusterClock<Member extends HostedMember> {
 
   async #listKeptAlive(members: readonly Member[]): Promise<bigint[]> {
     // A member in a delayed sync would not respond for up to a minute.
-    const list = (member: Member): Promise<LabResponse> =>
+    const list = (member: Member): Promise<HostResponse> =>
       member.handle.diskFaults.withoutDelay(
         this.#requests.send(member, { list_held: true, ...this.#ignoredStreamsOf(member) }),
       );
@@ -233,7 +233,7 @@ export class ClusterClock<Member extends HostedMember> {
    * Returns the field of a request that lists the streams whose past renewals keep no lease alive: those that a proxy or
    * a rule blocks, and those of third-party clients.
    */
-  #ignoredStreamsOf({ handle: { port } }: Member): LabRequest {
+  #ignoredStreamsOf({ handle: { port } }: Member): HostRequest {
     const thirdParty = this.#cluster.thirdPartyLeases === undefined ? [] : port.thirdPartyStreams();
     return { cut_streams: [...port.cutStreams(), ...port.stalledStreams(), ...thirdParty].map(BigInt) };
   }
@@ -244,6 +244,6 @@ function listKeptByHost({ keep, renewals }: Jump): bigint[] {
 }
 
 /** A proxy that is cut holds the report by itself, but a rule holds only responses to requests. */
-function reportRequestOf({ handle: { port } }: HostedMember): LabRequest {
+function reportRequestOf({ handle: { port } }: HostedMember): HostRequest {
   return { report_ended: true, cut_streams: port.stalledStreams().map(BigInt) };
 }

@@ -1,5 +1,5 @@
 /**
- * Creates, restores and releases checkpoints. Each is a log entry that every member applies (member/lab/checkpoints.ts).
+ * Creates, restores and releases checkpoints. Each is a log entry that every member applies (member/checkpoints.ts).
  *
  * A request is retried if the leader fails before it responds. The members deduplicate it by its number.
  *
@@ -12,7 +12,7 @@ import type { HostAuth } from '../auth/host-auth.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import type { Dependent } from './dependents.js';
-import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
+import type { HostRequest, HostRequests, HostResponse } from './host-requests.js';
 import type { MembershipManager } from './membership.js';
 import type { Resources } from './resources.js';
 import type { MemberSupervisor } from './supervisor.js';
@@ -45,7 +45,7 @@ export interface Checkpoint {
 interface CheckpointOptions {
   /**
    * Lets compactions free space, and makes a restore undo the growth of the store's file: the cluster then behaves as if
-   * it had no checkpoint. member/lab/checkpoints.ts has the exception for a large state.
+   * it had no checkpoint. member/checkpoints.ts has the exception for a large state.
    */
   readonly isProvisional?: boolean;
   /** Whether the incident `restore-backup` may choose the checkpoint. True by default. */
@@ -79,7 +79,7 @@ const UNKNOWN_CHECKPOINT =
   'the checkpoint was released, or is not of this cluster; pass the result of cluster.checkpoint()';
 
 export class Checkpoints {
-  readonly #requests: LabRequests<MemberSupervisor>;
+  readonly #requests: HostRequests<MemberSupervisor>;
   readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
@@ -92,7 +92,7 @@ export class Checkpoints {
 
   constructor(
     { auth, bootstrap }: Resources,
-    requests: LabRequests<MemberSupervisor>,
+    requests: HostRequests<MemberSupervisor>,
     membership: MembershipManager,
     interceptor: Interceptor,
     dependents: ReadonlySet<Dependent>,
@@ -194,7 +194,7 @@ export class Checkpoints {
     for (const { id } of added) await this.#membership.remove(id);
   }
 
-  async #propose(action: LabRequest): Promise<LabResponse> {
+  async #propose(action: HostRequest): Promise<HostResponse> {
     this.#number += 1;
     const request = { session: this.#session, number: this.#number, ...action };
     // A retry of a slow request with a large copy would only add to the members' work.

@@ -35,8 +35,8 @@ import { Checkpoints } from './checkpoints.js';
 import { ClusterControls } from './controls.js';
 import { DamageReport } from './damage-report.js';
 import type { Dependent, OwnedLab } from './dependents.js';
+import type { HostRequests } from './host-requests.js';
 import { Incidents } from './incidents/incidents.js';
-import type { LabRequests } from './lab-requests.js';
 import { MembershipManager } from './membership.js';
 import { Mesh } from './mesh.js';
 import { PendingChanges } from './pending-changes.js';
@@ -73,7 +73,7 @@ export class Host {
   readonly recorder: Recorder;
   readonly damage: DamageReport;
   readonly controls: ClusterControls<MemberSupervisor>;
-  readonly requests: LabRequests<MemberSupervisor>;
+  readonly requests: HostRequests<MemberSupervisor>;
   readonly checkpoints: Checkpoints;
   readonly incidents: Incidents;
   readonly replacer: Replacer;

@@ -19,7 +19,7 @@ import type { DataDirectory } from '../data/directory.js';
 import { clearStaging, installStaging } from '../data/member-directory.js';
 import { ReplaceRequest, type ReplaceResult } from '../data/replace-request.js';
 import type { DamageReport } from './damage-report.js';
-import type { LabRequests } from './lab-requests.js';
+import type { HostRequests } from './host-requests.js';
 import type { MembershipManager } from './membership.js';
 import type { Resources } from './resources.js';
 import type { MemberSupervisor } from './supervisor.js';
@@ -34,7 +34,7 @@ export class Replacer {
   readonly #directory: DataDirectory;
   readonly #logger: Logger;
   readonly #membership: MembershipManager;
-  readonly #requests: LabRequests<MemberSupervisor>;
+  readonly #requests: HostRequests<MemberSupervisor>;
   readonly #damage: DamageReport;
   #poll: Timer | undefined;
   #isClosed = false;
@@ -42,7 +42,7 @@ export class Replacer {
   constructor(
     { directory, logger }: Resources,
     membership: MembershipManager,
-    requests: LabRequests<MemberSupervisor>,
+    requests: HostRequests<MemberSupervisor>,
     damage: DamageReport,
   ) {
     this.#directory = directory;

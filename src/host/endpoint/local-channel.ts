@@ -89,7 +89,7 @@ export function createLocalChannel(
 
 const UNLISTED_METHOD = { path: '', service: '', name: '', kind: MethodKind.Unary, request: '', response: '' };
 
-/** A method without a path, such as `Method.Lab`, goes to the member, which rejects an unknown one. */
+/** A method without a path, such as `Method.HostRequest`, goes to the member, which rejects an unknown one. */
 function describeMethod(method: Method): MethodInfo {
   return methodByNumber(method) ?? { ...UNLISTED_METHOD, method };
 }

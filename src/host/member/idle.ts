@@ -97,7 +97,7 @@ export class Thread {
       this.#exitCause ??= failure;
       return;
     }
-    const isReusable = await this.#control.isPoolable();
+    const isReusable = await this.#control.isReusable();
     if (failure !== undefined) this.#hasFailed = true;
     this.#exitCallbacks.get(number)?.(failure);
     if (!this.#exitCallbacks.delete(number) || this.#exitCallbacks.size > 0) return;

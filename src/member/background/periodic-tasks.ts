@@ -14,8 +14,8 @@ import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
 import { Method } from '../../wire/methods.js';
 import { encode } from '../../wire/schema.js';
 import { AlarmType, encodeAlarmRequest } from '../apply/alarms.js';
+import { HELD_COMPACTION_ADVICE } from '../checkpoints.js';
 import type { HostLink } from '../host-link.js';
-import { HELD_COMPACTION_ADVICE } from '../lab/checkpoints.js';
 import type { OpenMember } from '../open.js';
 import type { Waiter } from '../pending/open-calls.js';
 import type { PeerCalls } from '../pending/peer-calls.js';
@@ -71,18 +71,18 @@ export class PeriodicTasks {
     return isLeader && term === this.#compactionTerm && this.#autoCompaction.isPending;
   }
 
-  /** Reports that the lab advanced the clock to `labMs`, with no writes in between. */
-  clockJumped(labMs: number): void {
-    this.#autoCompaction.skipTo(labMs, this.#context.open.state.applier.mvcc.currentRevision);
+  /** Reports that the host advanced the clock to `advancedMs`, with no writes in between. */
+  clockJumped(advancedMs: number): void {
+    this.#autoCompaction.skipTo(advancedMs, this.#context.open.state.applier.mvcc.currentRevision);
   }
 
   /**
-   * Runs the tasks that are due and a slice of a defragmentation. `labMs` is the time for auto-compaction, which the
-   * lab can advance (calls/lab.ts). Returns whether more work is ready.
+   * Runs the tasks that are due and a slice of a defragmentation. `advancedMs` is the time for auto-compaction, which the
+   * host can advance (calls/host-requests.ts). Returns whether more work is ready.
    */
-  turn(nowMs: number, labMs: number): boolean {
+  turn(nowMs: number, advancedMs: number): boolean {
     this.#nowMs = nowMs;
-    this.#compact(labMs);
+    this.#compact(advancedMs);
     this.#reportHeldCompaction();
     this.#corruption.turn(nowMs);
     this.#compactHashes.turn(nowMs);

@@ -73,8 +73,8 @@ export class Publisher {
     }
     this.#release.wanted = leaderMembers !== undefined && checkpoints.hasOthersThan(this.#session);
     if (this.#due(this.#release, nowMs)) {
-      const request = encode('kvorumpb.LabRequest', { session: this.#session, release_others: true });
-      this.#propose(InternalField.Lab, request, nowMs);
+      const request = encode('kvorumpb.HostRequest', { session: this.#session, release_others: true });
+      this.#propose(InternalField.Checkpoint, request, nowMs);
     }
     this.#checkVersion(nowMs, leaderMembers);
     if (this.#due(this.#version, nowMs)) {

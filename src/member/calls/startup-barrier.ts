@@ -31,7 +31,8 @@ const READ_ONLY_AUTH_FIELDS: ReadonlySet<number> = new Set([
 
 /** Returns whether a request may change users, roles or the auth switch. Restoring a checkpoint can do that too. */
 export function mayChangeAuth(data: Uint8Array, { field, bodyStart, bodyEnd }: InternalRequest): boolean {
-  if (field === InternalField.Lab) return decode('kvorumpb.LabRequest', data, bodyStart, bodyEnd).restore !== undefined;
+  if (field === InternalField.Checkpoint)
+    return decode('kvorumpb.HostRequest', data, bodyStart, bodyEnd).restore !== undefined;
   return isAuthField(field) && !READ_ONLY_AUTH_FIELDS.has(field);
 }
 

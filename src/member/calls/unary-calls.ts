@@ -42,8 +42,8 @@ import type { ProposalOptions, Proposals } from '../pending/proposals.js';
 import { CallRead, type Reads } from '../pending/reads.js';
 import type { RequestIds } from '../pending/request-ids.js';
 import { createAuthProposal, encodePasswordResponse, loginReply } from './auth.js';
+import type { HostRequestCalls } from './host-requests.js';
 import { KeyReads, respond } from './key-reads.js';
-import type { LabCalls } from './lab.js';
 import type { LeaseCalls } from './lease.js';
 import type { Maintenance } from './maintenance.js';
 import type { MembershipCalls } from './membership.js';
@@ -61,7 +61,7 @@ interface RequestContext {
   readonly membership: MembershipCalls;
   readonly maintenance: Maintenance;
   readonly principals: Principals;
-  readonly lab: LabCalls;
+  readonly hostRequests: HostRequestCalls;
 }
 
 export class UnaryCalls {
@@ -166,9 +166,9 @@ export class UnaryCalls {
         // The host has to record the change on the same disk.
         if (!this.#context.open.state.store.admits(0)) return EtcdErrorCode.NoSpace;
         return this.#context.membership.open(method, call, payload, nowMs);
-      case Method.Lab:
+      case Method.HostRequest:
         if (call.principal !== SERVER_PRINCIPAL) return EtcdErrorCode.UnknownMethod;
-        return this.#labRequest(call, payload, nowMs);
+        return this.#hostRequest(call, payload, nowMs);
       default:
         if (isAuthMethod(method)) return this.#auth(method, call, payload, nowMs);
         return this.#context.maintenance.open(method, call, payload, nowMs);
@@ -259,32 +259,37 @@ export class UnaryCalls {
     return this.#propose(field, call, body, nowMs, { authRevision });
   }
 
-  #labRequest(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
-    const request = decode('kvorumpb.LabRequest', Buffer.from(payload));
+  #hostRequest(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
+    const request = decode('kvorumpb.HostRequest', Buffer.from(payload));
     const { pass, list_held: listKeptAlive, fork, keep } = request;
     const cutStreams = new Set(request.cut_streams.map(Number));
-    if (pass !== undefined) this.#context.lab.advanceTime(call, pass, cutStreams);
-    else if (listKeptAlive !== undefined) this.#context.lab.listKeptAlive(call, cutStreams);
-    else if (request.report_ended !== undefined) this.#context.lab.reportEndedLeases(call, cutStreams);
-    else if (request.check_serving !== undefined) this.#context.lab.checkServing(call);
-    else if (request.expire_tokens !== undefined) this.#context.lab.expireTokens(call);
-    else if (fork !== undefined) this.#context.lab.fork(call, fork);
-    else if (keep === undefined) return this.#propose(InternalField.Lab, call, payload, nowMs);
+    if (pass !== undefined) this.#context.hostRequests.advanceTime(call, pass, cutStreams);
+    else if (listKeptAlive !== undefined) this.#context.hostRequests.listKeptAlive(call, cutStreams);
+    else if (request.report_ended !== undefined) this.#context.hostRequests.reportEndedLeases(call, cutStreams);
+    else if (request.check_serving !== undefined) this.#context.hostRequests.checkServing(call);
+    else if (request.expire_tokens !== undefined) this.#context.hostRequests.expireTokens(call);
+    else if (fork !== undefined) this.#context.hostRequests.fork(call, fork);
+    else if (keep === undefined) return this.#propose(InternalField.Checkpoint, call, payload, nowMs);
     else return this.#proposeCheckpoint(call, request, nowMs);
     return undefined;
   }
 
-  /** Proposes a lab checkpoint together with the remaining times of the leases, which only the leader knows. */
+  /** Proposes a checkpoint together with the remaining times of the leases, which only the leader knows. */
   #proposeCheckpoint(
     call: OpenCall,
-    request: Message<'kvorumpb.LabRequest'>,
+    request: Message<'kvorumpb.HostRequest'>,
     nowMs: number,
   ): EtcdErrorCode | undefined {
     const { lessor } = this.#context.open.state.applier;
     if (!lessor.isPrimary) return EtcdErrorCode.NotLeader;
     const left = [...lessor.timesLeft()];
     const lease_times = { ids: left.map(([id]) => id), left_ms: left.map(([, ms]) => BigInt(Math.round(ms))) };
-    return this.#propose(InternalField.Lab, call, encode('kvorumpb.LabRequest', { ...request, lease_times }), nowMs);
+    return this.#propose(
+      InternalField.Checkpoint,
+      call,
+      encode('kvorumpb.HostRequest', { ...request, lease_times }),
+      nowMs,
+    );
   }
 
   #propose(
@@ -301,7 +306,7 @@ export class UnaryCalls {
     if (typeof identity === 'number') return identity;
     const counter = requestIds.nextCounter();
     const data = encodeInternalRequest(field, payload, requestIds.prefix, counter, identity);
-    const isClientRequest = field !== InternalField.Lab;
+    const isClientRequest = field !== InternalField.Checkpoint;
     if (isClientRequest && data.length > settings.maxRequestBytes) return EtcdErrorCode.RequestTooLarge;
     proposals.add(counter, data, nowMs, call, options);
     return undefined;

@@ -113,7 +113,7 @@ export class Lessor {
   #lastScanMs = Number.NEGATIVE_INFINITY;
   /** On the primary: the leases whose revocation was proposed but not applied yet. */
   readonly #revoking = new Set<bigint>();
-  /** Leases revoked on expiry that `takeExpired` has not returned; undefined unless the lab is advancing time. */
+  /** Leases revoked on expiry that `takeExpired` has not returned; undefined unless the host is advancing time. */
   #expired: bigint[] | undefined;
 
   /** Reads the leases from the store, unless `stored` has them. The key space attaches their keys. */
@@ -227,7 +227,7 @@ export class Lessor {
   }
 
   /**
-   * Prepares the primary for the lab advancing time by up to `maxMs`. Returns in `passMs` how much time may pass: until
+   * Prepares the primary for the host advancing time by up to `maxMs`. Returns in `passMs` how much time may pass: until
    * the next lease that is not in `keptAlive` is due. The leases in `keptAlive` are renewed, as their clients would
    * have done meanwhile. If another lease was just granted or renewed, `waitMs` is how long to wait for its client to
    * open a keep-alive stream.
@@ -264,7 +264,7 @@ export class Lessor {
   }
 
   /**
-   * Takes back the time that renewals and promotions have given a lease in the last `ms`, because the lab was told to
+   * Takes back the time that renewals and promotions have given a lease in the last `ms`, because the host was told to
    * let it expire. This is the one exception to L1 and L2. Primary only.
    */
   backdate(id: bigint, ms: number): void {

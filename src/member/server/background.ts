@@ -70,15 +70,15 @@ export class BackgroundTasks {
       if (this.#mayWriteIndex) this.#services.indexSnapshots.keepPace();
       return false;
     }
-    const { maintenance, periodicTasks, lab, streams, indexSnapshots, peers } = this.#services;
+    const { maintenance, periodicTasks, hostRequests, streams, indexSnapshots, peers } = this.#services;
     scheduler.countBackgroundTurn();
     this.#snapshots.advance(nowMs);
     let more = false;
     if (this.#isPaced) this.#keepPace(nowMs);
     else more = this.#compactOrHash(this.recordsPerTurn, nowMs);
     maintenance.turn(nowMs);
-    more = periodicTasks.turn(nowMs, lab.nowMs) || more;
-    more = lab.turn() || more;
+    more = periodicTasks.turn(nowMs, hostRequests.nowMs) || more;
+    more = hostRequests.turn() || more;
     more = streams.pump() || more;
     this.#maintainStorage(nowMs);
     // While entries are applied, they set the pace of an index snapshot.

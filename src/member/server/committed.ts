@@ -86,11 +86,11 @@ export class CommittedEntries {
 
   /** Calls `replace`, which replaces the whole state, and moves the services to the new one. */
   replaceState(replace: () => void): void {
-    const { watches, lab, principals, maintenance, periodicTasks, scheduler } = this.#services;
+    const { watches, hostRequests, principals, maintenance, periodicTasks, scheduler } = this.#services;
     // Undelivered watch events are read from the previous state.
     watches.deliver();
     replace();
-    lab.advanceClocks(scheduler.nowMs);
+    hostRequests.advanceClocks(scheduler.nowMs);
     const { applier, checkpoints } = this.#open.state;
     watches.replaceStore(applier.mvcc, checkpoints.restores);
     // Checkpoints can have different permissions at the same auth revision.
@@ -179,11 +179,11 @@ export class CommittedEntries {
     scheduler.scheduleBackground();
     // A follower outside the quorum applies entries before it writes them, but a restart must find this one (A1).
     if (mayChangeAuth(entry.data, request)) this.#open.log.writeDeferred();
-    if (field === InternalField.Lab) {
+    if (field === InternalField.Checkpoint) {
       applier.applyEmpty(entry);
-      const labRequest = decode('kvorumpb.LabRequest', entry.data, bodyStart, bodyEnd);
-      const outcome = this.#applyCheckpoint(labRequest, proposal?.call !== undefined);
-      return { ok: encode('kvorumpb.LabResponse', outcome) };
+      const hostRequest = decode('kvorumpb.HostRequest', entry.data, bodyStart, bodyEnd);
+      const outcome = this.#applyCheckpoint(hostRequest, proposal?.call !== undefined);
+      return { ok: encode('kvorumpb.HostResponse', outcome) };
     }
     if (this.#predatesRestore(entry, request)) {
       applier.applyEmpty(entry);
@@ -229,7 +229,10 @@ export class CommittedEntries {
   }
 
   /** Creates, releases or restores a checkpoint. `isAwaited` is whether this member sends the response. */
-  #applyCheckpoint(request: Message<'kvorumpb.LabRequest'>, isAwaited: boolean): MessageInput<'kvorumpb.LabResponse'> {
+  #applyCheckpoint(
+    request: Message<'kvorumpb.HostRequest'>,
+    isAwaited: boolean,
+  ): MessageInput<'kvorumpb.HostResponse'> {
     const { applier, checkpoints, members, store } = this.#open.state;
     const { auth, mvcc } = applier;
     const wantsCopy = isAwaited && request.keep !== undefined && request.is_provisional;

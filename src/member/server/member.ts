@@ -103,9 +103,9 @@ export class Member implements LoopMember, PeerHandler {
   // The turn.
 
   turn(nowMs: number, ticked: boolean, ticksRaft = ticked): number {
-    const { scheduler, lab, host, openCalls, proposals } = this.#services;
+    const { scheduler, hostRequests, host, openCalls, proposals } = this.#services;
     scheduler.beginTurn(nowMs, ticked);
-    lab.advanceClocks(nowMs);
+    hostRequests.advanceClocks(nowMs);
     const hasRequests = !host.isIdle;
     const hasClients = hasRequests || openCalls.size > 0;
 

@@ -6,8 +6,8 @@ import { IndexSnapshotWriter } from '../background/index-snapshot-writer.js';
 import { LeaseExpiry } from '../background/lease-expiry.js';
 import { PeriodicTasks } from '../background/periodic-tasks.js';
 import { Publisher } from '../background/publisher.js';
+import { HostRequestCalls } from '../calls/host-requests.js';
 import { HostInbox } from '../calls/inbox.js';
-import { LabCalls } from '../calls/lab.js';
 import { LeaseCalls } from '../calls/lease.js';
 import { Maintenance } from '../calls/maintenance.js';
 import { MembershipCalls } from '../calls/membership.js';
@@ -85,8 +85,15 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
   const membership = new MembershipCalls({ ...shared, unixSeconds: () => Math.floor(Date.now() / 1_000) });
   const periodicTasks = new PeriodicTasks(shared);
   const maintenance = new Maintenance({ ...shared, periodicTasks });
-  const lab = new LabCalls({ ...shared, leases, periodicTasks, indexSnapshots });
-  const unaryCalls = new UnaryCalls({ ...shared, lab, settings: boot.settings, leases, membership, maintenance });
+  const hostRequests = new HostRequestCalls({ ...shared, leases, periodicTasks, indexSnapshots });
+  const unaryCalls = new UnaryCalls({
+    ...shared,
+    hostRequests,
+    settings: boot.settings,
+    leases,
+    membership,
+    maintenance,
+  });
   const onNonKeyRecord = (): void => scheduler.scheduleBackground();
   const barrier = new StartupBarrier(open, publisher);
   const inbox = new HostInbox({
@@ -115,7 +122,7 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
     membership,
     periodicTasks,
     maintenance,
-    lab,
+    hostRequests,
     unaryCalls,
     inbox,
     barrier,

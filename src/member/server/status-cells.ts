@@ -4,7 +4,7 @@
 import { alarmBit, Cell, type StatusCells } from '../../transport/control.js';
 import type { LogSummary, Run } from '../../transport/log-summary.js';
 import { AlarmType } from '../apply/alarms.js';
-import { HELD_COMPACTION_ADVICE } from '../lab/checkpoints.js';
+import { HELD_COMPACTION_ADVICE } from '../checkpoints.js';
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
 import type { LogStorage } from '../raft/types.js';

@@ -17,10 +17,10 @@ import { classifyMemberError } from '../store/damage.js';
 import { MemberRun } from './run.js';
 
 /**
- * A thread that uses more memory than this is not pooled, because idle threads do not collect garbage. Counts V8's heap
+ * A thread that uses more memory than this is not kept, because idle threads do not collect garbage. Counts V8's heap
  * and external buffers.
  */
-const POOLED_HEAP_BYTES_MAX = 64 * 1024 * 1024;
+const IDLE_HEAP_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Exposes the thread's control interface to the host via Comlink. The worker's entry point calls it once. */
 export function runMemberThread(): void {
@@ -41,9 +41,9 @@ export function runMemberThread(): void {
         error => endThread(classifyMemberError(error)),
       );
     },
-    isPoolable() {
+    isReusable() {
       const { heapTotal: heapBytes, external: bufferBytes } = process.memoryUsage();
-      return heapBytes + bufferBytes <= POOLED_HEAP_BYTES_MAX;
+      return heapBytes + bufferBytes <= IDLE_HEAP_BYTES_MAX;
     },
     end: () => process.exit(0),
   };

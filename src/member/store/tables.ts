@@ -31,8 +31,8 @@ const TABLE_PREFIXES = {
   auth: 0x16,
   authUsers: 0x17,
   authRoles: 0x18,
-  /** Not etcd's: checkpoints (lab/checkpoints.ts). */
-  lab: 0x19,
+  /** Not etcd's: checkpoints (checkpoints.ts). */
+  checkpoints: 0x19,
 } as const;
 export type Table = keyof typeof TABLE_PREFIXES;
 

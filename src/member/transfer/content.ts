@@ -31,8 +31,8 @@ export function visitTuple(treeKey: Uint8Array, stored: Uint8Array, visitor: Con
     return;
   }
   const table = tableOf(prefix);
-  // Lab checkpoints are internal to members.
-  if (table === undefined || table === 'lab') return;
+  // Checkpoints are internal to members.
+  if (table === undefined || table === 'checkpoints') return;
   const { key, value } = decodeSmall(treeKey, stored);
   visitor.entry(table, key, value);
 }

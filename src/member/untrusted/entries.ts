@@ -69,8 +69,8 @@ function isValidRequest(data: Uint8Array): boolean {
       return checkDeleteRange(decodeDeleteRangeRequest(data, bodyStart, bodyEnd)) === undefined;
     case InternalField.Range:
       return checkRange(decodeRangeRequest(data.subarray(bodyStart, bodyEnd))) === undefined;
-    case InternalField.Lab:
-      decode('kvorumpb.LabRequest', data, bodyStart, bodyEnd);
+    case InternalField.Checkpoint:
+      decode('kvorumpb.HostRequest', data, bodyStart, bodyEnd);
       return true;
     default:
       return FIELDS.has(field);

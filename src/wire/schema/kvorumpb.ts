@@ -1,5 +1,5 @@
 /**
- * kvorum's own messages for checkpoints (member/lab/checkpoints.ts), used in calls to members, in log entries and in
+ * kvorum's own messages for checkpoints (member/checkpoints.ts), used in calls to members, in log entries and in
  * the store. See messages.ts for the notation. `restores` counts how often the state was restored to a checkpoint.
  */
 export const kvorumpb = {
@@ -8,8 +8,8 @@ export const kvorumpb = {
    * has, so etcd renews nothing, and responds with a TTL of 0.
    */
   'kvorumpb.LeaseKeepAliveRequest': { ID: [1, 'int64'], released: [1000, 'int64'] },
-  /** One lab action. `session` and `number` deduplicate a request that is sent twice. */
-  'kvorumpb.LabRequest': {
+  /** One request of the host. `session` and `number` deduplicate a request that is sent twice. */
+  'kvorumpb.HostRequest': {
     session: [1, 'uint64'],
     number: [2, 'uint32'],
     keep: [3, 'bool', 'oneof verb'],
@@ -86,7 +86,7 @@ export const kvorumpb = {
     /** Leaves the clock as it is, and responds with the leases that would expire. */
     is_dry_run: [6, 'bool'],
   },
-  'kvorumpb.LabResponse': {
+  'kvorumpb.HostResponse': {
     revision: [1, 'int64'],
     rejection: [2, 'string'],
     /** The database file has nearly reached its quota, regardless of how much of it is in use. */
@@ -121,7 +121,7 @@ export const kvorumpb = {
   },
   'kvorumpb.CheckpointTable': { name: [1, 'string'], rows: [2, 'kvorumpb.CheckpointRow', 'repeated'] },
   'kvorumpb.CheckpointRow': { key: [1, 'bytes'], value: [2, 'bytes'] },
-  'kvorumpb.LabHistory': {
+  'kvorumpb.CheckpointHistory': {
     session: [1, 'uint64'],
     number: [2, 'uint32'],
     restores: [3, 'uint32'],

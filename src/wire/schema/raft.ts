@@ -84,6 +84,6 @@ export const raft = {
     downgrade_info_set: [1302, 'membershippb.DowngradeInfoSetRequest'],
     downgrade_version_test: [9900, 'etcdserverpb.DowngradeVersionTestRequest'],
     /** A kvorum extension. */
-    lab: [9901, 'kvorumpb.LabRequest'],
+    checkpoint: [9901, 'kvorumpb.HostRequest'],
   },
 } as const;

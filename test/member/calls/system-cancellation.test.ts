@@ -56,8 +56,11 @@ class Fixture {
     return this.#lastId;
   }
 
-  openLab(request: MessageInput<'kvorumpb.LabRequest'>): number {
-    return this.open(Method.Lab, encode('kvorumpb.LabRequest', { session: 1n, number: this.#lastId + 1, ...request }));
+  openHostRequest(request: MessageInput<'kvorumpb.HostRequest'>): number {
+    return this.open(
+      Method.HostRequest,
+      encode('kvorumpb.HostRequest', { session: 1n, number: this.#lastId + 1, ...request }),
+    );
   }
 
   /** Writes a new revision, and opens a call that compacts it. */
@@ -127,12 +130,12 @@ const CALLS: Record<string, (fixture: Fixture) => number> = {
   Status: fixture => fixture.open(Method.Status),
   Alarm: fixture => fixture.open(Method.Alarm),
   Downgrade: fixture => fixture.open(Method.Downgrade, encode('etcdserverpb.DowngradeRequest', { action: 2 })),
-  'a time jump': fixture => fixture.openLab({ pass: { until_ms: 1_000 } }),
-  'a report of ended leases': fixture => fixture.openLab({ report_ended: true }),
-  'a serving check': fixture => fixture.openLab({ check_serving: true }),
+  'a time jump': fixture => fixture.openHostRequest({ pass: { until_ms: 1_000 } }),
+  'a report of ended leases': fixture => fixture.openHostRequest({ report_ended: true }),
+  'a serving check': fixture => fixture.openHostRequest({ check_serving: true }),
   'a fork': fixture => {
     const directory = join(fixture.directory, `fork-${fixture.results.size}`);
-    return fixture.openLab({ fork: { members: [{ id: 1n, directory }] } });
+    return fixture.openHostRequest({ fork: { members: [{ id: 1n, directory }] } });
   },
 };
 

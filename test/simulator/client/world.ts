@@ -79,7 +79,7 @@ export class World {
   nextChunkFault: () => ChunkFault = () => undefined;
   failure: { readonly error: unknown } | undefined;
   readonly #clients: EtcdClient[] = [];
-  #labRequests = 0;
+  #hostRequests = 0;
   readonly #trace: ((line: string) => void) | undefined;
 
   constructor(seed: number, trace?: (line: string) => void) {
@@ -166,8 +166,8 @@ export class World {
 
   /** Takes a checkpoint, and returns the function that restores it. */
   async checkpoint(): Promise<() => Promise<unknown>> {
-    const restore = await this.#sendLabRequest({ keep: true });
-    return () => this.#sendLabRequest({ restore });
+    const restore = await this.#sendHostRequest({ keep: true });
+    return () => this.#sendHostRequest({ restore });
   }
 
   /** Fails the run if `work` rejects. */
@@ -184,11 +184,11 @@ export class World {
   }
 
   /** Returns the number of the request, which makes its retries idempotent. */
-  async #sendLabRequest(action: MessageInput<'kvorumpb.LabRequest'>): Promise<number> {
-    const number = ++this.#labRequests;
-    const request = encode('kvorumpb.LabRequest', { session: 1n, number, ...action });
-    const send = () => this.direct.channel.unary(Method.Lab, request, { timeoutMs: 1_000 });
-    assert.equal(decode('kvorumpb.LabResponse', await retry(this.clock, send, { delayMs: 100 })).rejection, '');
+  async #sendHostRequest(action: MessageInput<'kvorumpb.HostRequest'>): Promise<number> {
+    const number = ++this.#hostRequests;
+    const request = encode('kvorumpb.HostRequest', { session: 1n, number, ...action });
+    const send = () => this.direct.channel.unary(Method.HostRequest, request, { timeoutMs: 1_000 });
+    assert.equal(decode('kvorumpb.HostResponse', await retry(this.clock, send, { delayMs: 100 })).rejection, '');
     return number;
   }
 

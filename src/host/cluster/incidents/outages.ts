@@ -4,7 +4,7 @@ import { formatList, plural } from '../../../base/prose.js';
 import { sleep } from '../../../runtime/clock.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { poll } from '../../../runtime/retry.js';
-import { RETRY_MS } from '../lab-requests.js';
+import { RETRY_MS } from '../host-requests.js';
 import type { MemberSupervisor } from '../supervisor.js';
 import { countWatches, type Effects, type IncidentContext, impossible } from './context.js';
 import { expireSimpleTokens } from './tokens.js';

@@ -16,15 +16,15 @@ import { readRevision } from './revision.js';
 import { SerialQueue } from './serial-queue.js';
 import type { Topology } from './topology.js';
 
-export type LabRequest = MessageInput<'kvorumpb.LabRequest'>;
-export type LabResponse = Message<'kvorumpb.LabResponse'>;
+export type HostRequest = MessageInput<'kvorumpb.HostRequest'>;
+export type HostResponse = Message<'kvorumpb.HostResponse'>;
 
 export const RETRY_MS = 20;
 const BACKGROUND_RETRY_MS = 200;
 /** On a busy machine, a thousand writes at once can block new members beyond the election and request timeouts. */
 const WRITES_PER_BATCH = 50;
 
-export class LabRequests<Member extends HostedMember> {
+export class HostRequests<Member extends HostedMember> {
   readonly topology: Topology<Member>;
   readonly #cluster: HostedCluster<Member>;
   readonly #operations = new SerialQueue();
@@ -64,7 +64,7 @@ export class LabRequests<Member extends HostedMember> {
 
   /**
    * Calls `write` for every item, in batches. Each batch has its own timeout and retries, so slow progress is no failure.
-   * `write` must be safe to repeat. Rejects like {@link LabRequests.withLeader}.
+   * `write` must be safe to repeat. Rejects like {@link HostRequests.withLeader}.
    */
   async writeInBatches<Item>(items: readonly Item[], write: (item: Item) => Promise<unknown>): Promise<void> {
     for (let at = 0; at < items.length; at += WRITES_PER_BATCH) {
@@ -84,24 +84,24 @@ export class LabRequests<Member extends HostedMember> {
   }
 
   /** Sends one request to `member`. */
-  async send(member: Member, request: LabRequest, options?: CallOptions): Promise<LabResponse> {
+  async send(member: Member, request: HostRequest, options?: CallOptions): Promise<HostResponse> {
     const response = await callMember(
       member.handle.port,
-      Method.Lab,
-      encode('kvorumpb.LabRequest', request),
+      Method.HostRequest,
+      encode('kvorumpb.HostRequest', request),
       options ?? this.timeoutOf(member),
       SERVER_CONTEXT,
     );
-    return decode('kvorumpb.LabResponse', response);
+    return decode('kvorumpb.HostResponse', response);
   }
 
   /** Sends a request that takes effect although it is canceled, as soon as `member` reads it. */
-  post(member: Member, request: LabRequest): void {
+  post(member: Member, request: HostRequest): void {
     this.send(member, request, { timeoutMs: 1 }).catch(() => {});
   }
 
   /** Sends a request until a leader responds or the cluster is closed. The waits do not keep the process alive. */
-  async sendEventually(request: LabRequest): Promise<void> {
+  async sendEventually(request: HostRequest): Promise<void> {
     const { clock } = this.#cluster;
     const trySending = async () => {
       try {

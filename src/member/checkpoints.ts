@@ -1,7 +1,7 @@
 /**
  * Checkpoints of the replicated state. Log entries create and restore them, so every member does so at the same index.
  *
- *   keep      copies the small tables into one row of the table `lab`, with the revision of the key space and the
+ *   keep      copies the small tables into one row of the table `checkpoints`, with the revision of the key space and the
  *             remaining time of the leases, which the leader put into the entry
  *   restore   restores the small tables and deletes all records above that revision (Mvcc.rollBack)
  *
@@ -23,11 +23,11 @@
  * Invariants: all records of a restored checkpoint's revision still exist, or are in the entry. Membership belongs to
  * Raft and is never rolled back.
  */
-import { compareBytes, utf8Encode } from '../../base/bytes.js';
-import { BODY_BYTES_MAX } from '../../transport/layout.js';
-import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
-import type { Login } from '../auth/auth-store.js';
-import type { Members } from '../membership/members.js';
+import { compareBytes, utf8Encode } from '../base/bytes.js';
+import { BODY_BYTES_MAX } from '../transport/layout.js';
+import { decode, encode, type Message, type MessageInput } from '../wire/schema.js';
+import type { Login } from './auth/auth-store.js';
+import type { Members } from './membership/members.js';
 
 /** The tables that a restore rolls back. */
 const RESTORED_TABLES = ['cluster', 'lease', 'alarm', 'auth', 'authUsers', 'authRoles'] as const;
@@ -35,10 +35,10 @@ type CheckpointTable = (typeof RESTORED_TABLES)[number] | 'members';
 
 /** The part of the state store that checkpoints use. */
 interface CheckpointStorage {
-  get(table: 'lab', key: Uint8Array): Uint8Array | undefined;
-  put(table: CheckpointTable | 'lab', key: Uint8Array, value: Uint8Array): void;
-  delete(table: CheckpointTable | 'lab', key: Uint8Array): void;
-  list(table: CheckpointTable | 'lab'): [key: Uint8Array, value: Uint8Array][];
+  get(table: 'checkpoints', key: Uint8Array): Uint8Array | undefined;
+  put(table: CheckpointTable | 'checkpoints', key: Uint8Array, value: Uint8Array): void;
+  delete(table: CheckpointTable | 'checkpoints', key: Uint8Array): void;
+  list(table: CheckpointTable | 'checkpoints'): [key: Uint8Array, value: Uint8Array][];
 }
 
 interface KeySpaceRevisions {
@@ -72,7 +72,7 @@ interface Outcome {
   readonly needsCopy?: boolean;
 }
 
-type Request = Message<'kvorumpb.LabRequest'>;
+type Request = Message<'kvorumpb.HostRequest'>;
 type CheckpointRow = Message<'kvorumpb.Checkpoint'>;
 export const HISTORY_KEY = utf8Encode('history');
 const GONE: Outcome = {
@@ -96,12 +96,15 @@ export const HELD_COMPACTION_ADVICE =
 export class Checkpoints {
   readonly #storage: CheckpointStorage;
   readonly #checkpoints = new Map<string, Checkpoint>();
-  #history: Message<'kvorumpb.LabHistory'>;
+  #history: Message<'kvorumpb.CheckpointHistory'>;
 
   constructor(storage: CheckpointStorage) {
     this.#storage = storage;
-    this.#history = decode('kvorumpb.LabHistory', storage.get('lab', HISTORY_KEY)?.slice() ?? new Uint8Array());
-    for (const [key, value] of storage.list('lab')) {
+    this.#history = decode(
+      'kvorumpb.CheckpointHistory',
+      storage.get('checkpoints', HISTORY_KEY)?.slice() ?? new Uint8Array(),
+    );
+    for (const [key, value] of storage.list('checkpoints')) {
       if (compareBytes(key, HISTORY_KEY) === 0) continue;
       const { session, number, revision, compact_revision, is_provisional } = decode('kvorumpb.Checkpoint', value);
       const revisions = { revision: Number(revision), compactRevision: Number(compact_revision) };
@@ -171,7 +174,7 @@ export class Checkpoints {
     if (checkpoint === undefined) return GONE;
     const isCompacted = checkpoint.isProvisional && now.compactRevision > checkpoint.compactRevision;
     if (isCompacted && !request.has_copy) return COMPACTED;
-    const stored = this.#storage.get('lab', checkpointKey(checkpoint))?.slice();
+    const stored = this.#storage.get('checkpoints', checkpointKey(checkpoint))?.slice();
     const row = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
     const savedMembers = rowsOf(row, 'members').map(({ value }) => value);
     const rejection = members.findRestoreConflict(savedMembers);
@@ -196,7 +199,7 @@ export class Checkpoints {
     if (bytes > BODY_BYTES_MAX) return undefined;
     const { compactRevision: compact_revision, isProvisional: is_provisional, ...numbers } = checkpoint;
     const row = { ...numbers, compact_revision, is_provisional, tables: copies, lease_times };
-    this.#storage.put('lab', checkpointKey(checkpoint), encode('kvorumpb.Checkpoint', row));
+    this.#storage.put('checkpoints', checkpointKey(checkpoint), encode('kvorumpb.Checkpoint', row));
     return this.#add(checkpoint);
   }
 
@@ -207,7 +210,7 @@ export class Checkpoints {
     if (checkpoint.isProvisional && !hasCopy) {
       checkpoint.isProvisional = false;
       this.#storage.put(
-        'lab',
+        'checkpoints',
         checkpointKey(checkpoint),
         encode('kvorumpb.Checkpoint', { ...row, is_provisional: false }),
       );
@@ -241,13 +244,13 @@ export class Checkpoints {
 
   #release(checkpoint: Checkpoint): void {
     this.#checkpoints.delete(nameOf(checkpoint));
-    this.#storage.delete('lab', checkpointKey(checkpoint));
+    this.#storage.delete('checkpoints', checkpointKey(checkpoint));
   }
 
-  #record(update: MessageInput<'kvorumpb.LabHistory'>): void {
-    const history = encode('kvorumpb.LabHistory', { ...this.#history, ...update });
-    this.#storage.put('lab', HISTORY_KEY, history);
-    this.#history = decode('kvorumpb.LabHistory', history);
+  #record(update: MessageInput<'kvorumpb.CheckpointHistory'>): void {
+    const history = encode('kvorumpb.CheckpointHistory', { ...this.#history, ...update });
+    this.#storage.put('checkpoints', HISTORY_KEY, history);
+    this.#history = decode('kvorumpb.CheckpointHistory', history);
   }
 }
 
@@ -261,7 +264,7 @@ function nameOf({ session, number }: CheckpointId): string {
   return `${session} ${number}`;
 }
 
-/** Returns the key of a checkpoint in the table `lab`. */
+/** Returns the key of a checkpoint in the table `checkpoints`. */
 export function checkpointKey(id: CheckpointId): Uint8Array {
   return utf8Encode(nameOf(id));
 }

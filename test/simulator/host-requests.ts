@@ -11,8 +11,8 @@ import { Violation } from './history.js';
 import type { LeaseClients } from './lease-clients.js';
 import type { Logins } from './logins.js';
 
-type LabRequest = MessageInput<'kvorumpb.LabRequest'>;
-type LabResponse = Message<'kvorumpb.LabResponse'>;
+type HostRequest = MessageInput<'kvorumpb.HostRequest'>;
+type HostResponse = Message<'kvorumpb.HostResponse'>;
 /** An operation. It calls `done` exactly once. */
 type Step = (done: () => void) => void;
 
@@ -32,7 +32,7 @@ const TIMEOUT_MS = 2_000;
 const RETRY_MS = 100;
 const JUMPS_MS = [300, 2_500, 6_000, 400_000] as const;
 
-export class Lab {
+export class HostRequests {
   readonly #context: FaultContext;
   readonly #leaseClients: LeaseClients;
   readonly #logins: Logins;
@@ -194,7 +194,7 @@ export class Lab {
     };
   }
 
-  #proposeRestore({ number, copy }: Checkpoint, onResponse: (response: LabResponse) => void): void {
+  #proposeRestore({ number, copy }: Checkpoint, onResponse: (response: HostResponse) => void): void {
     const request = { restore: number, has_copy: copy !== undefined };
     this.#propose(request, response => {
       if (!response.needs_copy) return onResponse(response);
@@ -282,15 +282,15 @@ export class Lab {
   }
 
   /** Sends a request that goes through the log. Its number makes retries idempotent. */
-  #propose(action: LabRequest, onResponse: (response: LabResponse) => void): void {
+  #propose(action: HostRequest, onResponse: (response: HostResponse) => void): void {
     this.#number += 1;
     this.#context.cluster.log(
-      `lab request ${this.#number}: ${JSON.stringify({ ...action, copy: action.copy?.length })}`,
+      `host request ${this.#number}: ${JSON.stringify({ ...action, copy: action.copy?.length })}`,
     );
     this.#send({ session: SESSION, number: this.#number, ...action }, onResponse);
   }
 
-  #send(request: LabRequest, onResponse: (response: LabResponse) => void): void {
+  #send(request: HostRequest, onResponse: (response: HostResponse) => void): void {
     const { cluster, caller } = this.#context;
     const retry = (): void => void cluster.time.after(RETRY_MS, () => this.#send(request, onResponse));
     const { leader } = cluster;
@@ -298,8 +298,8 @@ export class Lab {
       retry();
       return;
     }
-    caller.send(leader, Method.Lab, encode('kvorumpb.LabRequest', request), {
-      onResponse: reply => onResponse(decode('kvorumpb.LabResponse', reply)),
+    caller.send(leader, Method.HostRequest, encode('kvorumpb.HostRequest', request), {
+      onResponse: reply => onResponse(decode('kvorumpb.HostResponse', reply)),
       onError: retry,
       timeoutMs: TIMEOUT_MS,
     });

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdError, GrpcCode } from '../../../src/client/client.js';
+import { HostRequests } from '../../../src/host/cluster/host-requests.js';
 import type { HostedCluster, HostedMember } from '../../../src/host/cluster/hosted-cluster.js';
-import { LabRequests } from '../../../src/host/cluster/lab-requests.js';
 import type { Topology } from '../../../src/host/cluster/topology.js';
 import { sleep } from '../../../src/runtime/clock.js';
 import { createVirtualClock } from '../../client/virtual-clock.js';
@@ -18,7 +18,7 @@ const LEADER_TIMEOUT_MS = 10_000;
 async function writeSlowly(isLost: (item: number) => boolean): Promise<number[]> {
   const { clock, advance } = createVirtualClock();
   const topology = { timeoutMs: LEADER_TIMEOUT_MS, waitForLeader: async (_deadlineMs: number) => ({}) };
-  const requests = new LabRequests(topology as Topology<HostedMember>, { clock } as HostedCluster<HostedMember>);
+  const requests = new HostRequests(topology as Topology<HostedMember>, { clock } as HostedCluster<HostedMember>);
   const acknowledged: number[] = [];
   let busyUntilMs = 0;
   const write = async (item: number): Promise<void> => {

@@ -1,5 +1,5 @@
 /**
- * The lab's requests to one member: advancing time, expiring tokens, checking that it serves, and creating the stores of
+ * The host's requests to one member: advancing time, expiring tokens, checking that it serves, and creating the stores of
  * a forked cluster.
  *
  * Only leases, tokens and auto-compaction see the time jump. Raft, request timeouts and the network use real time, so a
@@ -29,7 +29,7 @@ import type { PeerCalls } from '../pending/peer-calls.js';
 import { CallRead, type Read, type Reads } from '../pending/reads.js';
 import type { LeaseCalls } from './lease.js';
 
-interface LabCallsContext {
+interface HostRequestCallsContext {
   readonly open: OpenMember;
   readonly leases: LeaseCalls;
   readonly periodicTasks: PeriodicTasks;
@@ -45,8 +45,8 @@ interface Jump {
   readonly held: readonly bigint[];
 }
 
-export class LabCalls {
-  readonly #context: LabCallsContext;
+export class HostRequestCalls {
+  readonly #context: HostRequestCallsContext;
   readonly #offset: ClockOffset;
   /** The offset as of this turn. */
   #offsetMs: number;
@@ -56,7 +56,7 @@ export class LabCalls {
   #untilMs = 0;
   #latestReport: Read | undefined;
 
-  constructor(context: LabCallsContext) {
+  constructor(context: HostRequestCallsContext) {
     this.#context = context;
     this.#offset = new ClockOffset(context.open.boot.clockOffset);
     this.#offsetMs = this.#offset.ms;
@@ -80,7 +80,7 @@ export class LabCalls {
 
   /** Responds with the leases that the clients of this member keep alive. */
   listKeptAlive(call: OpenCall, cutStreams: ReadonlySet<number>): void {
-    call.reply(encode('kvorumpb.LabResponse', { held: this.#context.leases.keptAlive(this.#realMs, cutStreams) }));
+    call.reply(encode('kvorumpb.HostResponse', { held: this.#context.leases.keptAlive(this.#realMs, cutStreams) }));
   }
 
   /**
@@ -94,7 +94,7 @@ export class LabCalls {
       get closed() {
         return call.closed && !isLatest();
       },
-      confirmed: () => call.reply(encode('kvorumpb.LabResponse', { expired: leases.reportEnded(skippedStreams) })),
+      confirmed: () => call.reply(encode('kvorumpb.HostResponse', { expired: leases.reportEnded(skippedStreams) })),
       failed: () => reads.add(report),
     };
     this.#latestReport = report;
@@ -116,7 +116,7 @@ export class LabCalls {
   /** Invalidates all simple tokens, and responds with their number. */
   expireTokens(call: OpenCall): void {
     const { tokens } = this.#context.open.state.applier.auth;
-    call.reply(encode('kvorumpb.LabResponse', { expired_tokens: tokens.size }));
+    call.reply(encode('kvorumpb.HostResponse', { expired_tokens: tokens.size }));
     tokens.clear();
   }
 
@@ -144,7 +144,7 @@ export class LabCalls {
       // Otherwise a lease that only the host keeps alive could expire while the host waits.
       for (const id of held) lessor.renew(id);
       const expired = lessor.listExpiringWithin(maxMs).filter(id => !held.has(id));
-      call.reply(encode('kvorumpb.LabResponse', { expired }));
+      call.reply(encode('kvorumpb.HostResponse', { expired }));
       return;
     }
     // An earlier call may have failed between two steps.
@@ -152,7 +152,7 @@ export class LabCalls {
     this.#untilMs = Number(request.until_ms);
     const { passMs, waitMs } = lessor.planTimeJump(maxMs, held);
     if (waitMs > 0) {
-      call.reply(encode('kvorumpb.LabResponse', { wait_ms: Math.ceil(waitMs) }));
+      call.reply(encode('kvorumpb.HostResponse', { wait_ms: Math.ceil(waitMs) }));
       return;
     }
     this.#offset.add(passMs);
@@ -175,7 +175,7 @@ export class LabCalls {
         call.reply(EMPTY_BYTES);
       } catch (error) {
         // The error is from the forked cluster's disk and does not affect this member.
-        call.reply(encode('kvorumpb.LabResponse', { rejection: (error as Error).message }));
+        call.reply(encode('kvorumpb.HostResponse', { rejection: (error as Error).message }));
       } finally {
         image?.close();
       }
@@ -192,7 +192,7 @@ export class LabCalls {
     if ((lessor.isRevoking || this.#context.periodicTasks.isCompacting) && !call.closed) return false;
     this.#jump = undefined;
     const expired = lessor.takeExpired(this.#offsetMs < this.#untilMs);
-    call.reply(encode('kvorumpb.LabResponse', { expired, held }));
+    call.reply(encode('kvorumpb.HostResponse', { expired, held }));
     return false;
   }
 }
