@@ -21,7 +21,7 @@ type Holder = readonly [string, ...string[]];
 async function buildGoHolder(t: TestContext): Promise<Holder> {
   const cwd = temporaryDirectory(t);
   createGoModule(cwd);
-  copyFileSync(join(packageRoot, 'test', 'host', 'lab', 'lease-holder.go'), join(cwd, 'main.go'));
+  copyFileSync(join(packageRoot, 'test', 'host', 'controls', 'lease-holder.go'), join(cwd, 'main.go'));
   await readOutput('go', ['build', '-ldflags=-s -w', '-o', 'holder', '.'], { cwd, timeoutMs: SLOW_STEP_TIMEOUT_MS });
   return [join(cwd, 'holder')];
 }
@@ -33,7 +33,7 @@ async function buildJavaHolder(t: TestContext): Promise<Holder> {
   const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath';
   await readOutput('mvn', ['-B', '-q', goal, '-Dmdep.outputFile=classpath'], options);
   const classpath = [cwd, readFileSync(join(cwd, 'classpath'), 'utf8')].join(delimiter);
-  const source = join(packageRoot, 'test', 'host', 'lab', 'LeaseHolder.java');
+  const source = join(packageRoot, 'test', 'host', 'controls', 'LeaseHolder.java');
   await readOutput('javac', ['-cp', classpath, '-d', cwd, source], options);
   return ['java', '-XX:TieredStopAtLevel=1', '-cp', classpath, 'LeaseHolder'];
 }
