@@ -162,9 +162,11 @@ function checkEmpty(dataDir: string, isLocked = false): void {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
   }
   if (!isLocked && names?.some(isStagingName) && !names.includes(DESCRIPTION_FILE)) return;
-  const withoutData = [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER, RECORD_FILE, ...SAVED_FILE_NAMES];
   const holdsNoData = (name: string): boolean =>
-    withoutData.includes(name.replace(/\.new$/, '')) || DirectoryLock.isLock(name);
+    [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER].includes(name) ||
+    DirectoryLock.isLock(name) ||
+    // A kill can leave the temporary file of a replacement.
+    [RECORD_FILE, ...SAVED_FILE_NAMES].includes(name.replace(/\.new$/, ''));
   if (names?.every(holdsNoData)) return;
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
