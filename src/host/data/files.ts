@@ -1,13 +1,15 @@
 /** File system helpers for the data directory. */
-import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { posixQuote } from '../../base/escape.js';
-import { attempt, findErrorCode } from '../../runtime/file-errors.js';
+import { attempt, findErrorCode, isMissingPath } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 import { replaceFile } from '../../runtime/rename.js';
 
 /** The directory that mkfs creates at the root of a volume. */
 export const LOST_AND_FOUND = 'lost+found';
+
+export type FileContent = Readonly<Record<string, unknown>>;
 
 /** Creates a directory and its parents. Unlike mkdir's `recursive`, this does not hang below a path such as /proc. */
 export function makeDirectories(path: string): void {
@@ -35,6 +37,16 @@ export function isSamePath(left: string, right: string): boolean {
   const [ofLeft, ofRight] = [left, right].map(path => attempt(() => statSync(path, { bigint: true })));
   // Some network drives report the inode 0 for all files.
   return Boolean(ofLeft?.ino) && ofLeft?.ino === ofRight?.ino && ofLeft?.dev === ofRight?.dev;
+}
+
+/** Returns the unchecked properties in a file; undefined if it is missing. Throws if it is not readable or not JSON. */
+export function readJsonFile(path: string): FileContent | undefined {
+  try {
+    return Object(JSON.parse(readFileSync(path, 'utf8')));
+  } catch (error) {
+    if (isMissingPath(error)) return undefined;
+    throw error;
+  }
 }
 
 /** Replaces a JSON file atomically with one that only its owner can read. Does not sync it. Throws the system error. */

@@ -5,10 +5,10 @@
  * copy if the recorded path still has that identity, and otherwise it was moved. Recorded inode numbers would not do:
  * unpacking an archive changes them, and so do some mounts of FUSE.
  */
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt, isMissingPath } from '../../runtime/file-errors.js';
-import { isSamePath } from './files.js';
+import { attempt } from '../../runtime/file-errors.js';
+import { type FileContent, isSamePath, readJsonFile } from './files.js';
 
 /** Not hidden, so that `rm -r DIR/*` and `mv DIR/* OTHER` treat it like the data. */
 export const IDENTITY_FILE = 'kvorum-directory.id';
@@ -19,7 +19,6 @@ export const BACKUP_LIST_FILE = 'kvorum-backups.list';
 const ID = /^[0-9a-f-]{36}$/;
 
 export type Origin = 'new' | 'same' | 'moved' | 'copied';
-export type FileContent = Readonly<Record<string, unknown>>;
 
 export interface Identity {
   /** Undefined in some files of earlier releases. */
@@ -53,16 +52,6 @@ export function readLegacyIdentity(path: string, file: string): Identity | undef
   // The list of 0.6.0 has the inodes of the directory and of itself.
   const inodes = attempt(() => [path, join(path, file)].map(each => statSync(each, { bigint: true }).ino).join(':'));
   return inodes === content.inodes ? parseIdentity({ ...content, dataDir: path }) : undefined;
-}
-
-/** Returns the unchecked properties in a file; undefined if it is missing. Throws if it is not readable or not JSON. */
-export function readJsonFile(path: string): FileContent | undefined {
-  try {
-    return Object(JSON.parse(readFileSync(path, 'utf8')));
-  } catch (error) {
-    if (isMissingPath(error)) return undefined;
-    throw error;
-  }
 }
 
 function parseIdentity({ id, dataDir }: FileContent = {}): Identity | undefined {

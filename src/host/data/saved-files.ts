@@ -17,15 +17,13 @@ import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { attempt } from '../../runtime/file-errors.js';
-import { toRealPath, writePrivateFile } from './files.js';
+import { type FileContent, readJsonFile, toRealPath, writePrivateFile } from './files.js';
 import {
   BACKUP_LIST_FILE,
-  type FileContent,
   findOrigin,
   IDENTITY_FILE,
   type Origin,
   readIdentity,
-  readJsonFile,
   readLegacyIdentity,
 } from './identity.js';
 
