@@ -38,10 +38,24 @@ test('every path and npm script in the documentation exists', () => {
   for (const [, name] of everything.matchAll(/npm run ([\w:-]+)/g)) assert.ok((name as string) in scripts, name);
 });
 
-test('no page for users cites a source file, which the package lacks', () => {
-  const forUsers = [...pages, ...apiPages].filter(
-    ({ path }) => !/architecture|design-|how-to|invariants|CONTRIB/.test(path),
+const forUsers = [...pages, ...apiPages].filter(
+  ({ path }) => !/architecture|design-|how-to|invariants|CONTRIB/.test(path),
+);
+
+test('a section for users that cites an example which the package lacks says that it is in the repository', () => {
+  const { files } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { files: string[] };
+  const citing = forUsers
+    .flatMap(({ text }) => text.split(/^(?=##+ )/m))
+    .filter(section => section.match(/examples\/[\w-]+/g)?.some(folder => !files.includes(folder)));
+  assert.ok(citing.length > 0);
+  const silent = citing.filter(section => !/\b(repository|clone)\b/.test(section));
+  assert.deepEqual(
+    silent.map(section => section.split('\n')[0]),
+    [],
   );
+});
+
+test('no page for users cites a source file, which the package lacks', () => {
   assert.deepEqual(
     forUsers.flatMap(({ path, prose }) => (prose.match(/`src\/[\w/-]+\.ts`/g) ?? []).map(cited => `${path}: ${cited}`)),
     [],
