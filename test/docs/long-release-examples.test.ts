@@ -35,6 +35,7 @@ const EXAMPLES: Readonly<Record<string, { readonly command: string; readonly unt
   python: { command: 'cp "$FIXTURES/kvorumtest.py" conftest.py && pytest' },
   registry: { command: 'node --test registry.test.js' },
   service: { command: 'exec node server.js', until: 'Server listening' },
+  workload: { command: 'kvorum bench --script jobs.mjs --clients 10 --total 200' },
 };
 
 test("the last release's examples work, or have an upgrade step", async t => {
