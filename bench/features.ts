@@ -11,6 +11,7 @@
  *     --members N        3 (default) or 1
  *     --checkout DIR     measures the build in another checkout
  *     --no-etcd          leaves out etcd and etcdctl
+ *     --worst            measures only the rows that etcd has too, and prints those with the highest ratios
  *
  * The CPU time of a row is that of the servers for gRPC, the gateway and the lab; that of the calling thread for the
  * remote client; that of their processes for the commands; and that of the whole process for the in-process client and
@@ -25,7 +26,7 @@
 import { parseArgs } from 'node:util';
 import { packageRoot } from '../test/support/package-root.js';
 import { KEY_SHAPES } from './features/keys.js';
-import { printSection, printWorstRows, type Row } from './features/report.js';
+import { printHighestRatios, printSection, printWorstRows, type Row } from './features/report.js';
 import { Runner } from './features/runner.js';
 import { ADMINISTRATION } from './features/scenarios/administration.js';
 import { COMMANDS } from './features/scenarios/commands.js';
@@ -49,6 +50,7 @@ const { values, positionals } = parseArgs({
     members: { type: 'string', default: '3' },
     checkout: { type: 'string', default: packageRoot },
     'no-etcd': { type: 'boolean', default: false },
+    worst: { type: 'boolean', default: false },
   },
 });
 
@@ -66,16 +68,18 @@ const runner = new Runner({
   members,
   checkout: values.checkout,
   hasEtcd: !values['no-etcd'],
+  comparesOnly: values.worst,
 });
 const rows: Row[] = [];
 for (const section of SECTIONS) {
   const measured = await runner.measureSection(section);
-  printSection(section.title, measured);
+  if (!values.worst) printSection(section.title, measured);
   rows.push(...measured);
 }
 await runner.close();
 if (rows.length === 0) throw new Error(`no row matches ${positionals[0]}`);
-printWorstRows(rows);
+printHighestRatios(rows);
+if (!values.worst) printWorstRows(rows);
 const failed = rows.filter(({ hasFailed }) => hasFailed).length;
 console.log(`${rows.length} rows in ${process.uptime().toFixed(0)} s; ${failed} failed`);
 // A scenario that has failed may have left timers or connections.

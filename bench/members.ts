@@ -10,7 +10,7 @@ import { CHECK_COLUMNS, formatChecks, runCheck } from './run-bench.js';
 import { printTable } from './samples.js';
 
 const rounds = Number(process.argv[2] ?? 3);
-const clusters = ['1', '3', '5', '7'].map(members => ({ members, verdicts: [] as Verdict[] }));
+const clusters = ['1', '3', '5'].map(members => ({ members, verdicts: [] as Verdict[] }));
 
 for (let round = 0; round < rounds; round += 1) {
   for (const { members, verdicts } of clusters) verdicts.push(await runCheck(['--members', members]));

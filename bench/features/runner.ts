@@ -34,6 +34,8 @@ export interface RunnerOptions extends ServerOptions {
   readonly formatKey: KeyShape;
   readonly rounds: number;
   readonly hasEtcd: boolean;
+  /** Leaves out the features and interfaces that etcd lacks. */
+  readonly comparesOnly: boolean;
 }
 
 /** A feature with one of its interfaces, and its samples so far. */
@@ -65,12 +67,11 @@ export class Runner {
     const cases = features
       .flatMap(feature => feature.interfaces.map(via => ({ feature, via })))
       .map((each): Case => ({ ...each, samples: { small: [], large: [], etcd: [] }, hasFailed: false }))
-      .filter(each => this.#toRows(each).length > 0);
+      .filter(each => this.#toRows(each).length > 0 && (isInEtcd(each) || !this.#options.comparesOnly));
     for (const each of cases) await this.#measure(each, 'small');
     for (const each of cases) {
       await this.#measure(each, 'large');
-      const { feature, via } = each;
-      if (this.#options.hasEtcd && INTERFACES[via].isInEtcd && !feature.isKvorumOnly) await this.#measure(each, 'etcd');
+      if (this.#options.hasEtcd && isInEtcd(each)) await this.#measure(each, 'etcd');
     }
     return cases.flatMap(each => this.#toRows(each));
   }
@@ -164,6 +165,10 @@ export class Runner {
         etcd: part === 'client' ? undefined : summarize(samples.etcd, part),
       }));
   }
+}
+
+function isInEtcd({ feature, via }: Case): boolean {
+  return INTERFACES[via].isInEtcd && !feature.isKvorumOnly;
 }
 
 function openClient({ cluster, kvorum, endpoints }: Server, via: Interface): EtcdClient {

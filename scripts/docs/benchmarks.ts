@@ -20,13 +20,11 @@ export const PAGES = ['docs/measurements.md', 'README.md'].map(inRepository);
 
 const GENERATED = /(<!-- npm run docs:benchmarks \(([\w -]+)\) -->\n).*?(<!-- end -->)/gs;
 const COLUMNS = 135;
-const SHORT_P99 = 'p99 at 10,000 puts/s';
-/** The rows of the README. */
+/** The rows of the comparison that the README has. */
 const HEADLINES = [
   'puts, one client',
   'puts, one client, first 1,000 of a cluster',
   'puts, 1,000 in flight',
-  SHORT_P99,
   'RSS of an idle cluster',
 ];
 
@@ -54,6 +52,8 @@ function renderSection(names: readonly string[], results: Results): string[][] {
   const [name = '', tableNumber = '1'] = names;
   if (name === 'conditions') return [renderConditions(results)];
   if (name === 'etcd-ahead') return [renderEtcdAhead(results)];
+  if (name === 'check') return [renderCheck(results)];
+  if (name === 'macos') return [renderMacos(results)];
   if (name === 'headlines') return renderHeadlines(results);
   if ('tables' in findStep(results, name)) return [formatMarkdownTable(findTable(results, name, Number(tableNumber)))];
   return renderGroups(names, results);
@@ -84,9 +84,10 @@ function renderGroups(names: readonly string[], results: Results): string[][] {
 
 function renderConditions(results: Results): string[] {
   const { fsyncMs } = findStep(results, 'calls') as Comparison;
-  const fsyncs = fsyncMs.flatMap((ms, side) =>
-    ms === null ? [] : `${milliseconds(ms)} in ${nameSides(results)[side]}`,
-  );
+  const fsyncs = nameSides(results).flatMap((name, side) => {
+    const ms = fsyncMs[side] ?? null;
+    return ms === null ? [] : `${milliseconds(ms)} in ${name}`;
+  });
   const seconds = Object.values(results.steps).reduce((sum, step) => sum + step.seconds, 0);
   const sentences = [
     `**${describeSetup(results)}**`,
@@ -110,11 +111,28 @@ function renderHeadlines(results: Results): string[][] {
   const figures = HEADLINES.flatMap(name => all.filter(({ row }) => row === name));
   const { head, rows } = createComparisonTable('scenario', nameSides(results), figures);
   const isShown = (_: string, column: number): boolean => !['pairs', 'range', 'p99, ms'].includes(head[column]!);
-  const sustained = findTable(results, 'sustained', 1);
-  const p99 = sustained.rows[0]![sustained.head.indexOf('p99')]!;
-  const longRow = [`${SHORT_P99}, over ten minutes`, p99, 'not measured', '-', '-'];
-  const shown = rows.flatMap(row => [row.filter(isShown), ...(row[0] === SHORT_P99 ? [longRow] : [])]);
-  return [formatMarkdownTable({ head: head.filter(isShown), rows: shown }), wrapped(describeSetup(results), COLUMNS)];
+  const table = { head: head.filter(isShown), rows: rows.map(row => row.filter(isShown)) };
+  return [formatMarkdownTable(table), wrapped(describeSetup(results), COLUMNS)];
+}
+
+/** Describes the runs of `kvorum bench` without flags. */
+function renderCheck(results: Results): string[] {
+  return wrapped(`On the machine below, ${describeChecks(findTable(results, 'members', 1), '3')}`, COLUMNS);
+}
+
+function renderMacos(results: Results): string[] {
+  const checks = describeChecks(findTable(results, 'slow-disks', 1), '18 ms, one at a time');
+  return wrapped(`In an imitation of a Mac whose drive flushes for 18 ms, one flush at a time, ${checks}`, COLUMNS);
+}
+
+/** Puts the medians of a row of checks into words. */
+function describeChecks({ rows }: ProgramOutput['tables'][number], name: string): string {
+  const cells = rows.find(([first]) => first === name)!.map(cell => cell.replace(/ \(.*/, ''));
+  const [, reached, , p99, maximum] = cells;
+  return (
+    `\`kvorum bench\` reached its goal in ${reached} runs. At 10,000 writes/s the p99 was ${p99}, ` +
+    `and the maximum was ${maximum}.`
+  );
 }
 
 function nameSides({ setup }: Results): string[] {

@@ -1,5 +1,5 @@
 /**
- * Measures every figure of docs/measurements.md, and rewrites that page, the README's table and docs/benchmarks.json.
+ * Measures every figure of docs/measurements.md, and rewrites that page, the README's figures and docs/benchmarks.json.
  *
  *     npm run measure
  *

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { listComparisons, PAGES, RESULTS_FILE, updatePage } from '../../scripts/docs/benchmarks.js';
+import { splitSides } from '../../scripts/measure/comparisons.js';
 import type { Results } from '../../scripts/measure/results.js';
 import { listSteps } from '../../scripts/measure/steps.js';
 import { runCommand } from '../support/command.js';
@@ -42,14 +43,27 @@ test('the other tables of Measurements are exactly those of the programs', () =>
   assert.deepEqual(toTexts(parseTables(measurements).filter(({ head }) => head[0] !== 'scenario')), toTexts(stored));
 });
 
-test('the README has the p99 of ten minutes below the short one, and correct ratios', () => {
+test('the README has its rows of the comparison, with correct ratios', () => {
   assert.deepEqual(checkRatios(readme), [
     'puts, one client',
     'puts, one client, first 1,000 of a cluster',
     'puts, 1,000 in flight',
-    'p99 at 10,000 puts/s',
-    'p99 at 10,000 puts/s, over ten minutes',
     'RSS of an idle cluster',
+  ]);
+});
+
+test("the README's p99s are those of kvorum bench itself, with three members and on the imitation of a Mac", () => {
+  const tables = parseTables(measurements).filter(({ head }) => head[1] === 'goal reached');
+  const findP99 = (name: string) => tables.flatMap(({ rows }) => rows).find(([first]) => first === name)![3]!;
+  const expected = ['3', '18 ms, one at a time'].map(name => findP99(name).split(' (')[0]);
+  assert.deepEqual(readme.replaceAll('\n', ' ').match(/(?<=p99 was )[\d,.]+ ms/g), expected);
+});
+
+test('the rows for one process and for three processes have the same measurements of etcd', () => {
+  const toFigure = (row: string, own: number) => ({ row, unit: '/s', pairs: [[own, 2]], p99Ms: [[own + 3, 5]] });
+  assert.deepEqual(splitSides([{ row: 'puts', unit: '/s', pairs: [[1, 2, 3]], p99Ms: [[4, 5, 6]] }]), [
+    toFigure('puts', 1),
+    toFigure('puts, three processes', 3),
   ]);
 });
 

@@ -12,7 +12,7 @@ export function checkRatios(markdown: string): string[] {
     return rows.map(cells => {
       const [name = '', first = '', second = '', ratio = ''] = cells;
       const ahead = cells[head.indexOf('ahead')];
-      if ([first, second].some(figure => ['not sustained', 'not measured'].includes(figure))) {
+      if ([first, second].includes('not sustained')) {
         assert.deepEqual([ratio, ahead], ['-', '-'], name);
         return name;
       }
