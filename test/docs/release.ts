@@ -13,8 +13,8 @@ import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import type { Judge } from './blocks.js';
 
-/** The commit of 0.7.0. */
-const RELEASE = 'daa43830';
+/** The commit of 0.8.0. */
+const RELEASE = '1f888849';
 /** The fixtures as the users of the release have saved them. */
 export const FIXTURES = 'src/cli/fixture/templates';
 
