@@ -163,14 +163,9 @@ export class HostLink {
     return this.#sender.unconsumedBytes;
   }
 
-  /** A number that changes whenever the host consumes records. */
-  get consumedPosition(): number {
-    return this.#sender.consumedPosition;
-  }
-
-  /** Sends a record that the host only consumes. */
-  ping(): void {
-    this.#sender.send(EnvelopeKind.Alive, 0, 0, EMPTY_BYTES);
+  /** Sends a kvorumpb.RenewalQuery. It is lost if the ring is full. */
+  queryRenewals(query: Uint8Array): void {
+    this.#sender.trySend(EnvelopeKind.Control, ControlNotice.Renewals, 0, query);
   }
 
   /** Makes the host wake this thread when it next consumes records. */

@@ -11,7 +11,11 @@
  * provides the first message as soon as the connection is open, because etcd counts from that moment.
  *
  * Keep-alives also measure the round-trip time for metrics, like the probes of etcd's rafthttp: the peer responds
- * immediately.
+ * immediately. A keep-alive's id is the time at which it was sent, so a response may arrive after the next keep-alive.
+ *
+ * A turn that deletes a million keys takes seconds. etcd applies entries next to its Raft loop, so it sends heartbeats
+ * meanwhile. Members therefore see in a peer's doorbell that it is busy, unless a link to or from it is cut. A paused
+ * member is not busy, because it is between two turns.
  *
  * The records of a peer in another process pass a PeerValidator first. An invalid one is dropped, and the host closes the
  * connection.
@@ -64,6 +68,9 @@ export interface PeerValidator {
 const KEEP_ALIVE_INTERVAL_MS = 1_000;
 const SILENCE_MAX_MS = 5_000;
 
+/** After this many election timeouts in one turn, a peer counts as hung and not as busy. */
+const BUSY_ELECTION_TIMEOUTS_MAX = 30;
+
 /** How many proposals of a peer are remembered to detect duplicates. A link delays at most 4,096 messages. */
 const RECENT_PROPOSALS_MAX = 4_096;
 
@@ -72,8 +79,9 @@ interface Peer {
   readonly position: number;
   readonly isRemote: boolean;
   readonly doorbell: Doorbell;
-  /** The faults of the link from the peer. */
+  /** The faults of the links from and to the peer. */
   readonly faults: LinkFaultCells;
+  readonly faultsToPeer: LinkFaultCells;
   readonly sender: Sender;
   readonly receiver: Receiver;
   readonly handle: MessageHandler;
@@ -87,9 +95,6 @@ interface Peer {
   connectedSinceMs: number | undefined;
   /** The peer's block of metric cells; undefined if none was free. */
   readonly cellsAt: number | undefined;
-  /** The number and time of the last keep-alive that was sent. */
-  pingId: number;
-  pingMs: number;
   /** The number of keep-alives that were sent since the peer's last response. */
   unansweredPings: number;
   /** Whether the peer is gone, or has been silent for so long that sends to it count as failed. */
@@ -134,6 +139,7 @@ export class PeerLinks {
       isRemote,
       doorbell,
       faults: new LinkFaultCells(fromPeer),
+      faultsToPeer: new LinkFaultCells(toPeer),
       sender: new Sender({ link: toPeer, incarnation, doorbell }),
       receiver: new Receiver({
         link: fromPeer,
@@ -155,8 +161,6 @@ export class PeerLinks {
       receivedMs: 0,
       connectedSinceMs: undefined,
       cellsAt: this.#cells.allocatePeer(id),
-      pingId: 0,
-      pingMs: 0,
       unansweredPings: 0,
       silent: false,
       proposed: new Set(),
@@ -214,9 +218,23 @@ export class PeerLinks {
     for (const { isRemote, doorbell } of this.#peers) if (!isRemote) doorbell.requestTicks();
   }
 
-  /** Returns the turns that the peers in this process are running (server/stalls.ts). */
-  listTurns(): { readonly position: number; readonly turn: number }[] {
-    return this.#peers.flatMap(({ position, doorbell: { turn } }) => (turn === undefined ? [] : [{ position, turn }]));
+  /** Returns the peers whose current turn has taken longer than a heartbeat interval, except behind a cut link. */
+  listBusyPeers(nowMs: number): { readonly id: MemberId; readonly isLeader: boolean }[] {
+    const { heartbeatIntervalMs, electionTimeoutMs } = this.#boot.settings;
+    const isBusy = (peer: Peer): boolean => {
+      const turnMs = peer.doorbell.measureTurnMs(nowMs);
+      return turnMs > heartbeatIntervalMs && turnMs < BUSY_ELECTION_TIMEOUTS_MAX * electionTimeoutMs && !isCut(peer);
+    };
+    return this.#peers.filter(isBusy).map(({ id, doorbell }) => ({ id, isLeader: doorbell.isLeader }));
+  }
+
+  /** Returns the positions of this member and of the peers that no cut link separates from it. */
+  listUncutPositions(): number[] {
+    return [this.#boot.position, ...this.#peers.filter(peer => !isCut(peer)).map(({ position }) => position)];
+  }
+
+  listConnectedRemotePeers(): MemberId[] {
+    return this.#peers.filter(peer => peer.isRemote && peer.connectedSinceMs !== undefined).map(({ id }) => id);
   }
 
   /** Called each tick: sends keep-alives, and detects peers that have become silent. */
@@ -228,10 +246,8 @@ export class PeerLinks {
     if (nowMs - this.#aliveMs < KEEP_ALIVE_INTERVAL_MS) return;
     this.#aliveMs = nowMs;
     for (const peer of this.#peers) {
-      peer.pingId = (peer.pingId + 1) >>> 0;
-      peer.pingMs = performance.now();
       peer.unansweredPings += 1;
-      this.#sendUrgent(peer.id, EnvelopeKind.Alive, Alive.ping, peer.pingId, EMPTY_BYTES);
+      this.#sendUrgent(peer.id, EnvelopeKind.Alive, Alive.ping, readPingClock(), EMPTY_BYTES);
     }
   }
 
@@ -349,8 +365,8 @@ export class PeerLinks {
       return;
     }
     peer.unansweredPings = 0;
-    if (id === peer.pingId && peer.cellsAt !== undefined) {
-      const seconds = (performance.now() - peer.pingMs) / 1_000;
+    if (peer.cellsAt !== undefined) {
+      const seconds = ((readPingClock() - id) >>> 0) / 1e6;
       this.#cells.observe(PeerHistogram.roundTrip, seconds, peer.cellsAt);
       this.#cells.observe(PeerHistogram.roundTripFine, seconds, peer.cellsAt);
     }
@@ -435,6 +451,15 @@ export class PeerLinks {
   get isIdle(): boolean {
     return this.#peers.every(({ receiver }) => receiver.isIdle);
   }
+}
+
+/** Returns the time in microseconds, modulo 2^32. That is enough for round trips of up to 71 minutes. */
+function readPingClock(): number {
+  return (performance.now() * 1_000) >>> 0;
+}
+
+function isCut({ faults, faultsToPeer }: Peer): boolean {
+  return faults.isCut || faultsToPeer.isCut;
 }
 
 /** The entries of a Raft message are copied when it is decoded. */

@@ -12,6 +12,7 @@ import { assert, fail } from '../base/assert.js';
 import { KvorumError } from '../base/errors.js';
 import { Prng } from '../base/prng.js';
 import { MEMBER_DEFAULTS } from '../host/config/defaults.js';
+import { serveRenewalQueries } from '../host/member/renewal-queries.js';
 import type { MemberLimits } from '../member/open.js';
 import { Member } from '../member/server/member.js';
 import { Ticker } from '../member/server/ticker.js';
@@ -308,6 +309,7 @@ export class SimulatedCluster {
       },
       this.time.clock,
     );
+    serveRenewalQueries(member.port, () => this.members);
     member.port.onPeerRejected = (peer, reason) => fail('a member accepts the messages of its peers', { peer, reason });
     for (const other of this.members) {
       for (const [from, to] of [

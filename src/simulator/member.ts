@@ -80,6 +80,10 @@ export class SimulatedMember {
     return this.running !== undefined;
   }
 
+  get paused(): boolean {
+    return this.isUp && this.pausedUntilMs > this.port.clock.nowMs();
+  }
+
   /** The time until which the member is blocked by its drive; 0 without one. */
   get syncingUntilMs(): number {
     return this.blockingTurn?.untilMs ?? 0;

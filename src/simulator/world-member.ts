@@ -48,7 +48,7 @@ export class HostedWorldMember implements WorldMember, HostedMember {
   }
 
   get paused(): boolean {
-    return this.running && this.#member.pausedUntilMs > this.#cluster.time.nowMs;
+    return this.#member.paused;
   }
 
   /** Whether a random fault has paused the member. */

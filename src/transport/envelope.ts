@@ -44,10 +44,7 @@ export const EnvelopeKind = {
   PeerCall: 14,
   /** The response to a PeerCall; lossy. aux is an EtcdErrorCode or 0. */
   PeerReply: 15,
-  /**
-   * member -> member: a keep-alive, so that otherwise idle members know that they are connected. member -> host: a
-   * record without effect, whose consumption shows that the host runs.
-   */
+  /** member -> member: a keep-alive, so that otherwise idle members know that they are connected. */
   Alive: 16,
   /**
    * A part of a unary response. More parts follow, and Reply carries the last one. aux = 1 marks the first part and
@@ -93,6 +90,8 @@ export const ControlNotice = {
   PeerRejected: 8,
   /** member -> host: a request was slow (slow-apply.ts). */
   SlowApply: 9,
+  /** member -> host: a kvorumpb.RenewalQuery; lossy. host -> member: its response, a kvorumpb.WaitingRenewals. */
+  Renewals: 10,
 } as const;
 
 /**

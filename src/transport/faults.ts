@@ -95,6 +95,12 @@ export class LinkFaultCells {
     return Atomics.load(this.#control, CELL_ANY) !== 0;
   }
 
+  /** Whether no message passes. */
+  get isCut(): boolean {
+    const { cut, dropRate } = this.get();
+    return cut || dropRate === 1;
+  }
+
   get(): Faults {
     const control = this.#control;
     return {

@@ -112,12 +112,6 @@ export class Sender {
     return ((this.#tail - this.#head) | 0) + this.#backlogBytes;
   }
 
-  /** A number that changes whenever the consumer consumes records. */
-  get consumedPosition(): number {
-    this.#readHead();
-    return this.#head;
-  }
-
   /** Asks the consumer to ring this thread's doorbell once it has consumed something. It sees only flushed records. */
   ringWhenConsumed(): void {
     // Atomic, and before the caller rechecks `unconsumedBytes`: either that has shrunk, or the consumer sees the flag.

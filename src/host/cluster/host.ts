@@ -27,7 +27,9 @@ import { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import { Interceptor } from '../intercept/interceptor.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import { type BootConfig, MemberHandle } from '../member/handle.js';
+import { trackOwnConnections } from '../member/own-connections.js';
 import type { MemberPort } from '../member/port.js';
+import { serveRenewalQueries } from '../member/renewal-queries.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { SlowLog } from '../slow-log/slow-log.js';
 import { Backups } from './backups.js';
@@ -94,6 +96,7 @@ export class Host {
   readonly #thirdPartyLeases = new ThirdPartyLeases(realClock, (name): boolean =>
     this.controls.topology.isReachable(name),
   );
+  readonly #stopTrackingConnections = trackOwnConnections();
   readonly #slowLog: SlowLog;
   readonly #ringReader: RingReader;
   #backups: Backups | undefined;
@@ -290,6 +293,7 @@ export class Host {
       },
       callbacks => new MemberHandle(config, threads, callbacks),
     );
+    serveRenewalQueries(member.handle.port, () => this.members.map(({ handle }) => handle));
     member.handle.port.onSlowApply = notice => this.#slowLog.logUnawaitedApply(notice, member.name);
     endpoint.serve(member.handle, {
       memberName: member.name,
@@ -359,6 +363,7 @@ export class Host {
   async #close(): Promise<void> {
     const { metrics, closeDirectory, log } = this.resources;
     metrics?.close();
+    this.#stopTrackingConnections();
     this.incidents.heal();
     for (const dependent of [...this.dependents]) await dependent.stop().catch(() => {});
     this.interceptor.close();

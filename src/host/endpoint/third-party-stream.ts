@@ -8,7 +8,6 @@
  *
  * Invariant: unless the stream ends, a probe ends with a response that has the real TTL, so the client keeps its lease.
  */
-import { ProtoError } from '../../base/proto.js';
 import type { Clock, Timer } from '../../runtime/clock.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { decode, encode, type MessageInput } from '../../wire/schema.js';
@@ -22,6 +21,7 @@ import {
   requiresLeader,
 } from '../grpc/call.js';
 import { InnerCall } from '../intercept/inner-call.js';
+import { readLeaseId } from '../member/waiting-renewals.js';
 
 /** With a TTL of 1 s, a renewal can leave the client only 170 ms before the client gives up. */
 const PROBE_TTL_SECONDS = 2;
@@ -218,15 +218,5 @@ export class ThirdPartyStream implements CallListener {
     this.#inner = NOOP_LISTENER;
     for (const id of this.#probes.keys()) this.#endProbe(id);
     this.#events.ended();
-  }
-}
-
-/** Returns undefined for an invalid request, which the member rejects. */
-function readLeaseId(request: Uint8Array): bigint | undefined {
-  try {
-    return decode('etcdserverpb.LeaseKeepAliveRequest', request).ID;
-  } catch (error) {
-    if (error instanceof ProtoError) return undefined;
-    throw error;
   }
 }

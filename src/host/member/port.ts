@@ -37,11 +37,12 @@ import { Sender } from '../../transport/sender.js';
 import { decodeSlowApply, type SlowApply } from '../../transport/slow-apply.js';
 import type { EtcdErrorCode } from '../../wire/errors.js';
 import { EtcdErrorCode as ErrorCode, isEtcdErrorCode } from '../../wire/errors.js';
-import type { Method } from '../../wire/methods.js';
+import { Method } from '../../wire/methods.js';
 import type { UndeliveredRevisions } from '../../wire/watch.js';
 import type { Call, Peer } from '../grpc/call.js';
 import { PendingTable } from './pending.js';
 import { ServingStatus } from './serving-status.js';
+import { WaitingRenewals } from './waiting-renewals.js';
 
 /** Receives the response to one request. */
 export interface Waiter {
@@ -109,6 +110,9 @@ export class MemberPort {
   /** The clock for all timeouts of requests to this member. */
   readonly clock: Clock;
   readonly serving = new ServingStatus();
+  readonly renewals: WaitingRenewals;
+  /** Called with a kvorumpb.RenewalQuery of the member. The bytes are only valid during the call. */
+  onRenewalQuery: ((query: Uint8Array) => void) | undefined;
   /** Called when the member has rejected a message of the remote peer at `position`. */
   onPeerRejected: ((position: number, reason: string) => void) | undefined;
   /** Called for a slow request without a waiter. The bytes are only valid during the call. */
@@ -130,6 +134,7 @@ export class MemberPort {
 
   constructor(events: PortEvents, directory: string, maxRequestBytes: number, clock = realClock) {
     this.clock = clock;
+    this.renewals = new WaitingRenewals(clock);
     this.#events = events;
     this.directory = directory;
     this.checkDirectory = events.checkDirectory ?? (() => {});
@@ -244,6 +249,7 @@ export class MemberPort {
     this.#sender = undefined;
     this.#receiver = undefined;
     this.#parts.clear();
+    this.renewals.closeAll();
     this.serving.set(false);
     this.#interruptedMs = this.clock.nowMs();
     this.#pending.drain(waiter => endWaiter(waiter, ErrorCode.Stopped, ''));
@@ -283,6 +289,7 @@ export class MemberPort {
   ): number {
     const streamId = this.#addWaiter(waiter);
     if (streamId === -1) return -1;
+    if (method === Method.LeaseKeepAlive) this.renewals.open(streamId, waiter.peer);
     this.#send(
       EnvelopeKind.Open,
       method,
@@ -304,6 +311,7 @@ export class MemberPort {
       endWaiter(waiter, isTooLarge ? ErrorCode.RequestTooLarge : ErrorCode.RequestTooManyRequests, '');
       return;
     }
+    this.renewals.onRequest(streamId, message);
     this.#send(EnvelopeKind.Message, 0, streamId, message);
   }
 
@@ -353,6 +361,12 @@ export class MemberPort {
     this.#sender?.flush();
   }
 
+  /** Responds to a kvorumpb.RenewalQuery, at once, because the application may block this thread again. */
+  reportRenewals(response: Uint8Array): void {
+    this.#sender?.send(EnvelopeKind.Control, ControlNotice.Renewals, 0, response);
+    this.#sender?.flush();
+  }
+
   /**
    * Pauses or resumes the reads of a source. A member that has just started has no paused sources. That is correct,
    * because the connections to its previous thread were closed.
@@ -392,6 +406,7 @@ export class MemberPort {
         this.#parts.get(requestId)?.push(cloneBytes(payload));
         return;
       case EnvelopeKind.Message:
+        this.renewals.onResponse(requestId);
         this.#deliverMessage(requestId, payload, !(payload.buffer instanceof SharedArrayBuffer), undefined);
         return;
       case EnvelopeKind.FanOut:
@@ -412,6 +427,7 @@ export class MemberPort {
         else if (aux === ControlNotice.Restores) this.#restores = requestId;
         else if (aux === ControlNotice.PeerRejected) this.onPeerRejected?.(requestId, Buffer.from(payload).toString());
         else if (aux === ControlNotice.SlowApply) this.#reportSlowApply(decodeSlowApply(payload));
+        else if (aux === ControlNotice.Renewals) this.onRenewalQuery?.(payload);
         else if (aux === ControlNotice.Members) {
           const appliedIndex = new DataView(payload.buffer, payload.byteOffset, 8).getFloat64(0, true);
           const listAt = 8 + 8 * requestId;
@@ -435,6 +451,7 @@ export class MemberPort {
   /** Removes and returns the waiter of a call that has finished. */
   #take(requestId: number): Waiter | StreamWaiter | undefined {
     if (this.#parts.size > 0) this.#parts.delete(requestId);
+    this.renewals.close(requestId);
     return this.#pending.take(requestId);
   }
 

@@ -17,7 +17,9 @@ import { Doorbell, Wakeup } from '../../transport/doorbell.js';
 import { Alive, EnvelopeKind, FLAG_CAN_WAIT } from '../../transport/envelope.js';
 import { Receiver } from '../../transport/receiver.js';
 import { Sender } from '../../transport/sender.js';
+import { Method } from '../../wire/methods.js';
 import type { LocalMember } from '../cluster/remote-members.js';
+import { serveRemoteQuery } from '../member/renewal-queries.js';
 import type { PeerLink, PeerLinkHandler } from './port/types.js';
 
 /** The limits of one round of the main thread, which also serves the clients. */
@@ -89,6 +91,10 @@ export class Bridge implements PeerLinkHandler {
   }
 
   onFrame(kind: number, aux: number, id: number, payload: Uint8Array): void {
+    if (kind === EnvelopeKind.PeerCall && aux === Method.LeaseLeases) {
+      this.#reportRenewals(id);
+      return;
+    }
     const isRaft = kind === EnvelopeKind.Raft;
     if (isRaft) this.#isPeerOnStandby = (aux & RaftAux.senderOnStandby) !== 0;
     this.#canWait &&= isRaft && (aux & RaftAux.canWait) !== 0;
@@ -142,6 +148,14 @@ export class Bridge implements PeerLinkHandler {
     this.#wakeTimer = undefined;
     this.#sender.announce();
   };
+
+  /** Responds to the remote leader in place of the member, which may be busy (member/background/renewal-query.ts). */
+  #reportRenewals(callId: number): void {
+    serveRemoteQuery(this.#local.member.handle, response => {
+      this.link.send(EnvelopeKind.PeerReply, 0, callId, response);
+      this.#flush();
+    });
+  }
 
   #flush(): void {
     this.#heldBytes = 0;

@@ -2,9 +2,14 @@
  * Expires leases and checkpoints the remaining time of long ones. Only the leader does either.
  *
  *     new leader ─> lessor.promote: every lease gets its full TTL plus an election timeout
- *     long pause ─> every lease gets the length of the pause, because its client could not renew it meanwhile
- *     stall      ─> likewise while the host or another member is too busy to pass renewals on (server/stalls.ts)
+ *     each tick  ─> if a lease is past its expiry, a query for the renewals that still wait (renewal-query.ts)
+ *     its result ─> such a lease has expired, unless one of those renewals was sent in time
  *     each turn  ─> a LeaseRevoke entry for every lease that is due; when applied, it deletes the keys in one revision
+ *
+ * No lease is ever extended for a stall, so stalls do not add up.
+ *
+ * A blocked host delays the result, while etcd would have revoked the lease meanwhile. A program that has blocked the
+ * host must not find its lock alive afterward. Writes and linearizable reads therefore wait for those revocations.
  *
  * Invariant (L7, V10; etcd #15247): a revocation is proposed in the turn that finds the lease due, by a member that
  * leads in that turn, and is never queued or forwarded. A deposed leader that has not noticed yet can only write it to
@@ -19,17 +24,27 @@ import { ROOT } from '../auth/auth-store.js';
 import type { OpenMember } from '../open.js';
 import type { RequestIds } from '../pending/request-ids.js';
 import { type Entry, EntryType } from '../raft/types.js';
+import type { RenewalQuery } from './renewal-query.js';
+
+/** A host that takes longer to respond counts as blocked. etcd revokes a lease at most this long after its expiry. */
+const HOST_RESPONSE_MS_MAX = 500;
+const UNTIL_RESULT = Number.POSITIVE_INFINITY;
 
 export class LeaseExpiry {
   readonly #open: OpenMember;
   readonly #requestIds: RequestIds;
+  readonly #query: RenewalQuery;
   readonly #extendMs: number;
   readonly #checkpointIntervalMs: number;
-  #turnMs = Number.POSITIVE_INFINITY;
+  /** When the first query since the last result was sent. */
+  #queriedMs: number | undefined;
+  /** Requests wait until the entry at this index is committed. */
+  #holdIndex = 0;
 
-  constructor(open: OpenMember, requestIds: RequestIds) {
+  constructor(open: OpenMember, requestIds: RequestIds, query: RenewalQuery) {
     this.#open = open;
     this.#requestIds = requestIds;
+    this.#query = query;
     this.#extendMs = open.boot.settings.electionTimeoutMs;
     this.#checkpointIntervalMs = open.boot.settings.leaseCheckpointIntervalMs;
   }
@@ -42,41 +57,35 @@ export class LeaseExpiry {
     const { lessor } = this.#open.state.applier;
     if (leading && !lessor.isPrimary) lessor.promote(this.#extendMs, timesLeft);
     else if (!leading && lessor.isPrimary) lessor.demote();
+    if (leading) return;
+    this.#queriedMs = undefined;
+    this.#holdIndex = 0;
   }
 
-  /**
-   * Whether a lease expires during a sleep of `sleepMs`, or so soon afterwards that its client could not make up for a
-   * pause of the thread that the sleep has hidden.
-   */
-  isDueSoon(sleepMs: number): boolean {
-    return this.#open.state.applier.lessor.isDueWithin(2 * sleepMs + this.#extendMs);
+  /** Whether proposals and ReadIndex requests must wait for the revocations that a blocked host has delayed. */
+  get holdsRequests(): boolean {
+    return this.#open.raft.committedIndex < this.#holdIndex;
   }
 
-  /** Whether this member tracks the expiry of any lease. */
-  get isActive(): boolean {
-    const { lessor } = this.#open.state.applier;
-    return lessor.isPrimary && lessor.size > 0;
-  }
-
-  /**
-   * Proposes the revocations and lease checkpoints that are due. A planned sleep of `idleMs` is not a pause. `stalledMs`
-   * is how long another thread was stalled since the last tick.
-   */
-  turn(nowMs: number, idleMs = 0, stalledMs = 0): void {
+  /** Asks for waiting renewals at a tick, and proposes the revocations and lease checkpoints that are due. */
+  turn(nowMs: number, ticked: boolean): void {
     const { raft, state } = this.#open;
     const { lessor } = state.applier;
-    const pausedMs = nowMs - this.#turnMs - idleMs;
-    this.#turnMs = nowMs;
+    const result = this.#query.takeResult();
     if (!raft.isLeader || !lessor.isPrimary) return;
-    const lostMs = Math.max(pausedMs > this.#extendMs ? pausedMs : 0, stalledMs);
-    if (lostMs > 0) lessor.extendAfterPause(lostMs);
+    const isHostBack = result !== undefined && this.#holdIndex === UNTIL_RESULT;
+    if (result !== undefined) {
+      this.#queriedMs = undefined;
+      lessor.confirmExpiries(result.untilMs, result.sentMs);
+    }
+    if (isHostBack) lessor.forceScan();
     const revocations = lessor.dueRevocations();
-    if (revocations.length > 0) {
-      const restores = state.checkpoints.stateEpoch;
-      this.#open.cells.add(Scalar.leasesExpired, revocations.length);
-      this.#propose(
-        revocations.map(ID => this.#entry(InternalField.LeaseRevoke, encode('kvorumpb.LeaseExpiry', { ID, restores }))),
-      );
+    if (revocations.length > 0) this.#proposeRevocations(revocations);
+    if (isHostBack) this.#holdIndex = revocations.length > 0 ? raft.lastIndex : 0;
+    if (ticked && (this.#queriedMs !== undefined || lessor.isDueWithin(0))) {
+      this.#query.send(lessor.nowMs);
+      this.#queriedMs ??= nowMs;
+      if (nowMs - this.#queriedMs >= HOST_RESPONSE_MS_MAX && !this.holdsRequests) this.#holdIndex = UNTIL_RESULT;
     }
     if (this.#checkpointIntervalMs === 0) return;
     const checkpoints = lessor.dueCheckpoints(this.#checkpointIntervalMs);
@@ -86,6 +95,14 @@ export class LeaseExpiry {
   /** Clears the checkpoint of a lease that was renewed. */
   clearCheckpoint(id: bigint): void {
     this.#proposeCheckpoints([{ id, remainingTtlSeconds: 0 }]);
+  }
+
+  #proposeRevocations(ids: readonly bigint[]): void {
+    const restores = this.#open.state.checkpoints.stateEpoch;
+    this.#open.cells.add(Scalar.leasesExpired, ids.length);
+    this.#propose(
+      ids.map(ID => this.#entry(InternalField.LeaseRevoke, encode('kvorumpb.LeaseExpiry', { ID, restores }))),
+    );
   }
 
   #proposeCheckpoints(due: readonly { readonly id: bigint; readonly remainingTtlSeconds: number }[]): void {

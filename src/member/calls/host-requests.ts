@@ -157,6 +157,8 @@ export class HostRequestCalls {
     }
     this.#offset.add(passMs);
     this.advanceClocks(this.#realMs);
+    // The host has already decided which leases are renewed.
+    lessor.confirmExpiries(this.nowMs);
     lessor.forceScan();
     this.#jump = { call, held: [...held] };
   }

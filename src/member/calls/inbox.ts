@@ -6,7 +6,7 @@
  *             │                    `─ state too old to authorize it ─> deferred (deferred-calls.ts)
  *             ├─ Message, HalfClose, Credit ─> the handler of the open call
  *             ├─ Cancel ─> closes the call
- *             └─ Control ─> a member's thread has exited; pause or resume the reads of a client
+ *             └─ Control ─> a member's thread has exited; pause or resume the reads of a client; waiting renewals
  */
 
 import {
@@ -23,6 +23,7 @@ import { decodePrincipal, type Principal, principalBytes, SERVER_PRINCIPAL } fro
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { parseLoginIndex } from '../auth/simple-tokens.js';
+import type { RenewalQuery } from '../background/renewal-query.js';
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 import type { OpenCall, OpenCalls } from '../pending/open-calls.js';
@@ -40,6 +41,7 @@ interface HostInboxContext {
   readonly unaryCalls: UnaryCalls;
   readonly streams: Streams;
   readonly barrier: StartupBarrier;
+  readonly renewalQuery: RenewalQuery;
   readonly requestTimeoutMs: number;
   readonly isLearner: () => boolean;
   /** Whether there is a leader, for clients that require one. */
@@ -79,15 +81,16 @@ export class HostInbox {
     if (kind !== EnvelopeKind.Open || !isKeyMethod(methodOf(aux))) this.#context.onNonKeyRecord();
     if (kind === EnvelopeKind.Open) this.#identify(aux, id, payload, flags);
     else if (kind === EnvelopeKind.Cancel) openCalls.cancel(id);
-    else if (kind === EnvelopeKind.Control) this.#onControl(aux, id);
+    else if (kind === EnvelopeKind.Control) this.#onControl(aux, id, payload);
     else this.#dispatchToHandler(openCalls.get(id), kind, payload);
   };
 
-  #onControl(aux: number, id: number): void {
-    const { peerGone, unaryCalls } = this.#context;
+  #onControl(aux: number, id: number, payload: Uint8Array): void {
+    const { peerGone, unaryCalls, renewalQuery } = this.#context;
     if (aux === ControlNotice.PeerGone) peerGone(id);
     else if (aux === ControlNotice.Pause) unaryCalls.keyReads.pause(id);
     else if (aux === ControlNotice.Resume) unaryCalls.keyReads.resume(id);
+    else if (aux === ControlNotice.Renewals) renewalQuery.onHostResponse(payload, this.#nowMs);
   }
 
   /** Passes a client's message, half-close or credit to the handler of its stream. */

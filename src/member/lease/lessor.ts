@@ -4,8 +4,9 @@
  *   replicated   id, granted TTL, checkpoint, keys      changed by applied entries: grant, remove, checkpoint, attach
  *   primary      expiry                                 known between promote and demote, on the leader only
  *
- *   expiry passes ─> dueRevocations() ─> the leader proposes a revocation ─> applied everywhere: keys deleted, remove()
- *                        └─ repeated after 3 s while the lease still exists
+ *   expiry passes ─> confirmExpiries() ─> dueRevocations() ─> proposed ─> applied everywhere: keys deleted, remove()
+ *                        │                    └─ repeated after 3 s while the lease still exists
+ *                        └─ a renewal that was sent in time still waits: the lease can be renewed, and is not due
  *
  * The lessor never deletes a lease on its own. An expired lease cannot be renewed (L6) but exists until its revocation
  * is applied. A new leader resets every lease to its full TTL, or to the remaining time of its last checkpoint.
@@ -113,6 +114,10 @@ export class Lessor {
   #lastScanMs = Number.NEGATIVE_INFINITY;
   /** On the primary: the leases whose revocation was proposed but not applied yet. */
   readonly #revoking = new Set<bigint>();
+  /** The time up to which expiries are confirmed. */
+  #confirmedMs = Number.NEGATIVE_INFINITY;
+  /** On the primary: the leases that are past their expiry, but for which a renewal waits that was sent in time. */
+  readonly #awaitingRenewal = new Set<Lease>();
   /** Leases revoked on expiry that `takeExpired` has not returned; undefined unless the host is advancing time. */
   #expired: bigint[] | undefined;
 
@@ -129,6 +134,10 @@ export class Lessor {
   /** Sets the time of the turn. Ignores a time earlier than the current one. */
   advance(nowMs: number): void {
     if (nowMs > this.#nowMs) this.#nowMs = nowMs;
+  }
+
+  get nowMs(): number {
+    return this.#nowMs;
   }
 
   // Replicated state, which is the same on every member.
@@ -165,6 +174,7 @@ export class Lessor {
     this.#leases.delete(id);
     if (this.#revoking.delete(id)) this.#expired?.push(id);
     this.#expiries.delete(lease);
+    this.#awaitingRenewal.delete(lease);
     this.#checkpoints.delete(lease);
     this.#options.storage.delete('lease', leaseKey(id));
   }
@@ -217,12 +227,20 @@ export class Lessor {
   }
 
   /**
-   * Postpones the expiries by `pausedMs`, in which clients could not renew. Primary only. Skips leases whose
-   * revocation was proposed: it may be in the log, so they must not be renewed (L6).
+   * Confirms the expiries up to `untilMs`, except where a waiting renewal was sent before the expiry. `sentMs` has the
+   * time of the oldest such renewal, by lease. A lease whose revocation may be in the log stays expired (L6). Primary
+   * only.
    */
-  extendAfterPause(pausedMs: number): void {
-    for (const lease of this.#leases.values()) {
-      if (!this.#revoking.has(lease.id)) this.#extend(lease, lease.expiryMs + pausedMs);
+  confirmExpiries(untilMs: number, sentMs: ReadonlyMap<bigint, number> = new Map()): void {
+    if (untilMs < this.#confirmedMs) return;
+    this.#confirmedMs = untilMs;
+    for (const lease of this.#awaitingRenewal) this.#expiries.set(lease, lease.expiryMs);
+    this.#awaitingRenewal.clear();
+    for (const [id, atMs] of sentMs) {
+      const lease = this.#leases.get(id);
+      if (lease === undefined || lease.expiryMs > untilMs || lease.expiryMs <= atMs || this.#revoking.has(id)) continue;
+      this.#awaitingRenewal.add(lease);
+      this.#expiries.set(lease, NEVER);
     }
   }
 
@@ -250,7 +268,7 @@ export class Lessor {
     if (waitMs > 0) return { passMs: 0, waitMs };
     for (const id of keptAlive) {
       const lease = this.#leases.get(id);
-      if (lease === undefined || lease.expiryMs <= nowMs) continue;
+      if (lease === undefined || !this.#isRenewable(lease)) continue;
       this.#extend(lease, nowMs + passMs + lease.ttlSeconds * 1_000);
     }
     this.#expired ??= [];
@@ -278,12 +296,12 @@ export class Lessor {
   /** Makes the next `dueRevocations` scan regardless of the scan interval. Returns whether any lease is due. */
   forceScan(): boolean {
     this.#lastScanMs = Number.NEGATIVE_INFINITY;
-    return (this.#expiries.peek()?.dueMs ?? NEVER) <= this.#nowMs;
+    return this.#peekDue() !== undefined;
   }
 
-  /** Whether a revocation is due within `ms`. */
+  /** Whether a lease needs `confirmExpiries` or a revocation within `ms`. */
   isDueWithin(ms: number): boolean {
-    return (this.#expiries.peek()?.dueMs ?? NEVER) <= this.#nowMs + ms;
+    return this.#awaitingRenewal.size > 0 || (this.#expiries.peek()?.dueMs ?? NEVER) <= this.#nowMs + ms;
   }
 
   /** Whether revocations were proposed that are not applied yet. */
@@ -305,6 +323,7 @@ export class Lessor {
   demote(): void {
     this.#primary = false;
     this.#revoking.clear();
+    this.#awaitingRenewal.clear();
     this.#expiries.clear();
     this.#checkpoints.clear();
     for (const lease of this.#leases.values()) lease.expiryMs = NEVER;
@@ -313,13 +332,13 @@ export class Lessor {
   /**
    * Resets a lease to its full TTL. Primary only. If `clearsCheckpoint` is true, the next leader would still use the
    * lease's checkpoint: the caller must propose to clear it before responding to the client. On `expired`, the caller
-   * must wait until the lease is revoked and then respond that it does not exist.
+   * must retry: until the lease is revoked, or until `confirmExpiries` has found that the renewal was sent in time.
    */
   renew(id: bigint): { ttlSeconds: number; clearsCheckpoint: boolean } | 'unknown' | 'expired' {
     assert(this.#primary, 'renew requires a primary lessor');
     const lease = this.#leases.get(id);
     if (lease === undefined) return 'unknown';
-    if (lease.expiryMs <= this.#nowMs) return 'expired';
+    if (!this.#isRenewable(lease)) return 'expired';
     this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);
     const clearsCheckpoint = lease.remainingSeconds > 0 || lease.checkpointProposed;
     return { ttlSeconds: lease.ttlSeconds, clearsCheckpoint };
@@ -332,7 +351,8 @@ export class Lessor {
     if (lease === undefined) return undefined;
     const remaining = Math.trunc((lease.expiryMs - this.#nowMs) / 1_000);
     // As in etcd, an expired lease has 0 left for the first second and -1 after that. Adding 0 turns -0 into 0.
-    const remainingSeconds = Math.max(remaining, -1) + 0;
+    const isExpired = lease.expiryMs <= this.#confirmedMs && !this.#awaitingRenewal.has(lease);
+    const remainingSeconds = Math.max(remaining, isExpired ? -1 : 0) + 0;
     return { remainingSeconds, grantedSeconds: lease.ttlSeconds, slots: this.slotsOf(id) };
   }
 
@@ -347,16 +367,15 @@ export class Lessor {
    */
   dueRevocations(): bigint[] {
     const nowMs = this.#nowMs;
-    const first = this.#expiries.peek();
-    if (first === undefined || first.dueMs > nowMs || nowMs - this.#lastScanMs < SCAN_INTERVAL_MS) return [];
+    const first = this.#peekDue();
+    if (first === undefined || nowMs - this.#lastScanMs < SCAN_INTERVAL_MS) return [];
     this.#lastScanMs = nowMs;
     const due: bigint[] = [];
-    for (let lease: Lease | undefined = first; lease !== undefined && lease.dueMs <= nowMs; ) {
+    for (let lease: Lease | undefined = first; lease !== undefined; lease = this.#peekDue()) {
       if (due.length === REVOCATIONS_PER_SCAN_MAX) break;
       due.push(lease.id);
       this.#revoking.add(lease.id);
       this.#expiries.set(lease, nowMs + REVOCATION_RETRY_MS);
-      lease = this.#expiries.peek();
     }
     return due;
   }
@@ -397,7 +416,18 @@ export class Lessor {
     this.#options.storage.put('lease', leaseKey(id), encodeLeaseRecord({ id, ttlSeconds, remainingSeconds }));
   }
 
+  /** Returns the lease whose revocation is due first, if one is due. */
+  #peekDue(): Lease | undefined {
+    const lease = this.#expiries.peek();
+    return lease !== undefined && lease.dueMs <= this.#nowMs && lease.expiryMs <= this.#confirmedMs ? lease : undefined;
+  }
+
+  #isRenewable(lease: Lease): boolean {
+    return lease.expiryMs > this.#nowMs || this.#awaitingRenewal.has(lease);
+  }
+
   #extend(lease: Lease, expiryMs: number): void {
+    this.#awaitingRenewal.delete(lease);
     lease.expiryMs = expiryMs;
     this.#expiries.set(lease, expiryMs);
     this.#scheduleCheckpoint(lease);

@@ -141,6 +141,10 @@ export class Raft {
     return this.#core.role === Role.Leader;
   }
 
+  get lastIndex(): number {
+    return this.#core.log.lastIndex();
+  }
+
   get committedIndex(): number {
     return this.#core.log.committed;
   }
@@ -259,6 +263,17 @@ export class Raft {
    */
   applyConfChange(change: ConfChange): ConfState {
     return applyConfChange(this.#core, change);
+  }
+
+  /**
+   * Reports that `id` runs, although it sends no messages. That counts as a message from it for CheckQuorum, and for the
+   * election timeout if it is still the leader. It confirms no read and commits nothing.
+   */
+  reportBusy(id: MemberId, isLeader: boolean): void {
+    const core = this.#core;
+    const progress = core.tracker.get(id);
+    if (progress !== undefined && core.role === Role.Leader) progress.recentActive = true;
+    else if (isLeader && id === core.leader) core.electionElapsedTicks = 0;
   }
 
   /** Reports that messages to `id` could not be delivered. */

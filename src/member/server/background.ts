@@ -9,7 +9,6 @@ import { ConflictReporter } from './committed-conflict.js';
 import type { Leadership } from './leadership.js';
 import type { Services } from './services.js';
 import type { Snapshots } from './snapshots.js';
-import { Stalls } from './stalls.js';
 import { StorageMaintenance } from './storage-maintenance.js';
 
 /** Maximum number of records that a compaction, a hash or an unsynced watcher processes in one turn. */
@@ -22,7 +21,6 @@ export class BackgroundTasks {
   readonly #snapshots: Snapshots;
   readonly #storage: StorageMaintenance;
   readonly #conflicts: ConflictReporter;
-  readonly #stalls: Stalls;
   /** The positions of the peers whose threads have exited since the tasks last ran. */
   readonly #gonePeers: number[] = [];
   readonly #pacer = new Pacer();
@@ -35,7 +33,6 @@ export class BackgroundTasks {
     this.#snapshots = snapshots;
     this.#storage = new StorageMaintenance(services.open, services.host);
     this.#conflicts = new ConflictReporter(services);
-    this.#stalls = new Stalls(services.peers, services.host, services.open.boot.settings.electionTimeoutMs);
   }
 
   peerGone(position: number): void {
@@ -51,10 +48,9 @@ export class BackgroundTasks {
     const { state } = open;
     // After the peer's last messages, which would mark it as connected again.
     for (const position of this.#gonePeers.splice(0)) peers.gone(position);
-    const stalledMs = ticked ? this.#stalls.tick(nowMs, leaseExpiry.isActive) : 0;
     if (ticked) this.#tick(nowMs, ticksRaft);
     publisher.offer(nowMs, state, this.#leadership.isEstablished ? state.members : undefined);
-    leaseExpiry.turn(nowMs, scheduler.tickDeferredMs, stalledMs);
+    leaseExpiry.turn(nowMs, ticked);
     leases.offer(nowMs);
     membership.offer(nowMs);
   }
@@ -90,7 +86,7 @@ export class BackgroundTasks {
 
   /** Whether a task waits for a time within the next `withinMs`, or for one that is not known. */
   hasTimedWork(withinMs: number): boolean {
-    const { open, openCalls, leases, leaseExpiry, watches, host, scheduler } = this.#services;
+    const { open, openCalls, leases, watches, host, scheduler } = this.#services;
     return (
       !this.#hasAnnouncedReady ||
       openCalls.size > openCalls.longLived ||
@@ -98,7 +94,7 @@ export class BackgroundTasks {
       this.#storage.hasWork ||
       open.state.applier.isRemoving ||
       leases.hasRenewals ||
-      leaseExpiry.isDueSoon(withinMs) ||
+      open.state.applier.lessor.isDueWithin(withinMs) ||
       watches.isProgressDueBy(scheduler.nowMs + withinMs)
     );
   }
@@ -140,8 +136,10 @@ export class BackgroundTasks {
     const { open, metrics, proposals, reads, calls, leases, membership, peers, streams } = this.#services;
     const { requestTimeoutMs } = this.#services;
     this.#conflicts.check();
-    if (ticksRaft && !this.#stalls.isPeerStalled) open.raft.tick();
-    this.#storage.largeCommit.tick(this.#stalls.isPeerStalled);
+    const busyPeers = peers.listBusyPeers(nowMs);
+    for (const { id, isLeader } of busyPeers) open.raft.reportBusy(id, isLeader);
+    if (ticksRaft) open.raft.tick();
+    this.#storage.largeCommit.tick(busyPeers.length > 0);
     metrics.ticked(nowMs, this.#services);
     const leader = { electedMs: this.#leadership.electedMs, electionTimeoutMs: open.boot.settings.electionTimeoutMs };
     proposals.tick(nowMs, requestTimeoutMs, leader);

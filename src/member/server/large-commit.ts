@@ -12,18 +12,18 @@
 
 /** An ordinary commit has a few thousand operations, and takes milliseconds. */
 const LARGE_OPERATIONS_MIN = 100_000;
-/** Enough for a renewal, and for a peer to see that this member has begun its commit (stalls.ts). */
+/** Enough for a renewal, and for a peer to see that this member has begun its commit (../peer-links.ts). */
 const GAP_TICKS = 3;
 /** Members whose positions differ by a multiple of this may commit together. */
 const POSITIONS = 3;
-/** Bounds the buffer's growth while peers keep stalling. */
+/** Bounds the buffer's growth while peers stay busy. */
 const DELAY_TICKS_MAX = 100;
 
 export class LargeCommit {
   /** Whether the commit must wait, as of the last `update`. */
   isWaiting = false;
   readonly #calmTicksMin: number;
-  /** The ticks since the buffer has become large, and those of them since a peer was last stalled. */
+  /** The ticks since the buffer has become large, and those of them since a peer was last busy. */
   #ticks = 0;
   #calmTicks = 0;
 
@@ -32,9 +32,9 @@ export class LargeCommit {
   }
 
   /** Called each tick. */
-  tick(isPeerStalled: boolean): void {
+  tick(isPeerBusy: boolean): void {
     this.#ticks += 1;
-    this.#calmTicks = isPeerStalled ? 0 : this.#calmTicks + 1;
+    this.#calmTicks = isPeerBusy ? 0 : this.#calmTicks + 1;
   }
 
   /** Sets `isWaiting` for a buffer with `operations`. Called in every turn that could commit. */

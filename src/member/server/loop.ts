@@ -31,6 +31,7 @@ export interface LoopMember extends TickedMember {
   turn(nowMs: number, ticked: boolean, ticksRaft: boolean): number;
   /** True when the loop is to end after the current turn. */
   readonly ending: boolean;
+  readonly isLeader: boolean;
   readonly metrics: LoopObserver;
 }
 
@@ -119,7 +120,7 @@ export class Loop {
     if (latencyMs !== undefined) member.metrics.woke(latencyMs);
     ticker.beginTurn(nowMs);
     storeGate.enter();
-    this.#doorbell.beginTurn();
+    this.#doorbell.beginTurn(nowMs, member.isLeader);
     try {
       const sleepMs = member.turn(nowMs, ticker.isTick, ticker.isRaftTick);
       ticker.endTurn(nowMs);

@@ -61,6 +61,8 @@ export class Member implements LoopMember, PeerHandler {
   readonly #background: BackgroundTasks;
   readonly #doorbell: Doorbell;
   readonly #diskFaults: DiskFaultCells;
+  /** The followers' ReadIndex requests that wait for a revocation (LeaseExpiry.holdsRequests). */
+  readonly #heldReads: Message[] = [];
   /** Whether a turn has handled more than heartbeats since the ticker last asked. */
   #hasWorked = false;
   #defersElections: boolean;
@@ -103,7 +105,7 @@ export class Member implements LoopMember, PeerHandler {
   // The turn.
 
   turn(nowMs: number, ticked: boolean, ticksRaft = ticked): number {
-    const { scheduler, hostRequests, host, openCalls, proposals } = this.#services;
+    const { scheduler, hostRequests, host, openCalls, proposals, leaseExpiry } = this.#services;
     scheduler.beginTurn(nowMs, ticked);
     hostRequests.advanceClocks(nowMs);
     const hasRequests = !host.isIdle;
@@ -111,9 +113,10 @@ export class Member implements LoopMember, PeerHandler {
 
     let more = this.#receive(nowMs, hasRequests, hasClients);
     this.#background.beforeRaft(nowMs, ticked, ticksRaft && !this.#defersElections);
-    more = this.#propose(nowMs) || more;
+    const isHeld = leaseExpiry.holdsRequests;
+    if (!isHeld) more = this.#propose(nowMs) || more;
     const appliedWeight = this.#ready.run(nowMs);
-    more ||= appliedWeight > 0 && proposals.waitsForApply;
+    more ||= appliedWeight > 0 && (proposals.waitsForApply || isHeld);
     more = this.#respond(nowMs, ticked, hasClients) || more;
     more = this.#background.afterRaft(nowMs, appliedWeight > 0) || more;
     if (hasRequests || more || appliedWeight > 0) this.#hasWorked = true;
@@ -137,6 +140,7 @@ export class Member implements LoopMember, PeerHandler {
     const canPropose = isDue && proposals.unsentCount > 0 && !peers.isBackedUp(raft.leader);
     const more = canPropose && proposals.offer(raft, state.store.inFlightLimitFor(proposals.bytes));
     reads.requestReadIndex(raft, nowMs);
+    if (this.#heldReads.length > 0) for (const message of this.#heldReads.splice(0)) raft.step(message);
     return more;
   }
 
@@ -167,6 +171,10 @@ export class Member implements LoopMember, PeerHandler {
     const sleepMs = this.#batcher.sleepMs(nowMs, hasClients || proposals.size > 0);
     if (more || (hasClients && keyReads.more())) return 0;
     return Math.min(sleepMs, Math.max(0, peers.dueMs - nowMs));
+  }
+
+  get isLeader(): boolean {
+    return this.#open.raft.isLeader;
   }
 
   // TickedMember.
@@ -212,6 +220,7 @@ export class Member implements LoopMember, PeerHandler {
     this.#services.scheduler.received(message);
     if (this.#isRequestOfRemovedMember(message)) return;
     if (type === MessageType.Prop) this.#batcher.holdProposal(message);
+    else if (type === MessageType.ReadIndex && this.#services.leaseExpiry.holdsRequests) this.#heldReads.push(message);
     else this.#open.raft.step(message);
   }
 

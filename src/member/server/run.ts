@@ -68,7 +68,7 @@ export class MemberRun implements MemberControl {
     storeGate.enter();
     try {
       const doorbell = new Doorbell(boot.doorbell);
-      // An injected delay must cause the elections and lease expiries that it would cause with etcd (stalls.ts).
+      // An injected delay must cause the elections that it would cause with etcd, so the member does not count as busy.
       const faults = new DiskFaultCells(boot.diskFaults, () => doorbell.endTurn());
       const space = new SpacePolicy({ readFreeBytes, hasFullFault: () => faults.isFull });
       const disk = chooseDisk(boot, space, this.#sharesThread);

@@ -6,6 +6,7 @@ import { IndexSnapshotWriter } from '../background/index-snapshot-writer.js';
 import { LeaseExpiry } from '../background/lease-expiry.js';
 import { PeriodicTasks } from '../background/periodic-tasks.js';
 import { Publisher } from '../background/publisher.js';
+import { RenewalQuery } from '../background/renewal-query.js';
 import { HostRequestCalls } from '../calls/host-requests.js';
 import { HostInbox } from '../calls/inbox.js';
 import { LeaseCalls } from '../calls/lease.js';
@@ -65,7 +66,8 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
   };
   const indexSnapshots = new IndexSnapshotWriter(host, open);
   const publisher = new Publisher(boot, proposals, shared.requestIds);
-  const leaseExpiry = new LeaseExpiry(open, shared.requestIds);
+  const renewalQuery = new RenewalQuery(shared);
+  const leaseExpiry = new LeaseExpiry(open, shared.requestIds, renewalQuery);
   const leases = new LeaseCalls({ ...shared, header, clearCheckpoint: id => leaseExpiry.clearCheckpoint(id) });
   const watchOptions: WatchOptions = {
     header,
@@ -99,6 +101,7 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
   const inbox = new HostInbox({
     ...shared,
     barrier,
+    renewalQuery,
     unaryCalls,
     streams,
     isLearner,

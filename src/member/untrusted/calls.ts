@@ -8,6 +8,7 @@ import { decode, type MessageName } from '../../wire/schema.js';
 /** The types of the request and the response. Keep-alives and their TTLs are arrays of 64-bit numbers instead. */
 const MESSAGE_TYPES = new Map<number, readonly [request: MessageName, response: MessageName]>([
   [Method.LeaseTimeToLive, ['etcdserverpb.LeaseTimeToLiveRequest', 'etcdserverpb.LeaseTimeToLiveResponse']],
+  [Method.LeaseLeases, ['kvorumpb.RenewalQuery', 'kvorumpb.WaitingRenewals']],
   [Method.MemberPromote, ['etcdserverpb.MemberPromoteRequest', 'etcdserverpb.MemberPromoteResponse']],
   [Method.HashKv, ['kvorumpb.PeerHashRequest', 'etcdserverpb.HashKVResponse']],
   [Method.KvCompact, ['etcdserverpb.HashKVRequest', 'etcdserverpb.HashKVResponse']],

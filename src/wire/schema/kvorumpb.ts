@@ -48,6 +48,10 @@ export const kvorumpb = {
   },
   /** The remaining time of each lease in milliseconds. A negative value means that its expiry is in progress. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
+  /** Asks the host for the renewals that wait at the members at `positions`. The response repeats `until_ms`. */
+  'kvorumpb.RenewalQuery': { until_ms: [1, 'int64'], positions: [2, 'uint32', 'packed'] },
+  /** The leases with a waiting renewal, and how long before the query each renewal may have been sent. */
+  'kvorumpb.WaitingRenewals': { until_ms: [1, 'int64'], ids: [2, 'int64', 'packed'], ages_ms: [3, 'int64', 'packed'] },
   /** The data directories for the members of a forked cluster; with `rebuilt_term`, for members of this cluster. */
   'kvorumpb.Fork': { members: [1, 'kvorumpb.ForkMember', 'repeated'], rebuilt_term: [2, 'uint64'] },
   /** `member` is a name or a hexadecimal id. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { LeaseExpiry } from '../../../src/member/background/lease-expiry.js';
+import type { RenewalQuery } from '../../../src/member/background/renewal-query.js';
 import { Lessor } from '../../../src/member/lease/lessor.js';
 import type { OpenMember } from '../../../src/member/open.js';
 import { RequestIds } from '../../../src/member/pending/request-ids.js';
@@ -15,7 +16,15 @@ const electionTimeoutMs = 1_000;
 
 class Fixture {
   readonly lessor = new Lessor({ storage: new MemoryStateStore(), minimumTtlSeconds: 2, checkpointPersist: true });
-  readonly raft = { isLeader: false, propose: (entries: { data: Uint8Array }[]) => entries.forEach(this.#take, this) };
+  readonly raft = {
+    isLeader: false,
+    lastIndex: 0,
+    committedIndex: 0,
+    propose: (entries: { data: Uint8Array }[]) => entries.forEach(this.#take, this),
+  };
+  isHostBlocked = false;
+  /** The time of the last query without a response. */
+  #queriedMs: number | undefined;
   readonly expiry: LeaseExpiry;
   readonly checkpoints: { stateEpoch: number | undefined } = { stateEpoch: undefined };
   /** The identities in the proposed entries. */
@@ -31,7 +40,22 @@ class Fixture {
       state: { applier: { lessor: this.lessor, auth: this.auth }, checkpoints: this.checkpoints },
       boot: { settings: { electionTimeoutMs, leaseCheckpointIntervalMs } },
     };
-    this.expiry = new LeaseExpiry(open as unknown as OpenMember, new RequestIds(1n, 0n));
+    const query = {
+      send: (lessorMs: number): void => {
+        this.#queriedMs = lessorMs;
+      },
+      takeResult: () => {
+        const untilMs = this.#queriedMs;
+        if (this.isHostBlocked || untilMs === undefined) return undefined;
+        this.#queriedMs = undefined;
+        return { untilMs, sentMs: new Map() };
+      },
+    };
+    this.expiry = new LeaseExpiry(
+      open as unknown as OpenMember,
+      new RequestIds(1n, 0n),
+      query as unknown as RenewalQuery,
+    );
   }
 
   lead(leads: boolean): void {
@@ -39,10 +63,12 @@ class Fixture {
     this.expiry.leads(leads);
   }
 
-  turn(nowMs: number, stalledMs = 0): string[] {
+  /** Runs a tick, and the turn that the host's response causes. */
+  turn(nowMs: number): string[] {
     this.#nowMs = nowMs;
     this.lessor.advance(nowMs);
-    this.expiry.turn(nowMs, 0, stalledMs);
+    this.expiry.turn(nowMs, true);
+    this.expiry.turn(nowMs, false);
     return this.proposed();
   }
 
@@ -58,6 +84,7 @@ class Fixture {
   }
 
   #take({ data }: { data: Uint8Array }): void {
+    this.raft.lastIndex += 1;
     const request = newInternalRequest();
     decodeInternalRequest(data, request);
     const { bodyEnd, bodyStart, field, idPrefix } = request;
@@ -104,39 +131,41 @@ test('with auth on the leader revokes as root, at the current auth revision', ()
   assert.deepEqual([...fixture.identities], ['@0', 'root@3']);
 });
 
-test('a leader whose thread was paused adds the pause to the leases that have not expired yet', () => {
+test('the pauses of a leader extend no lease', () => {
   const fixture = new Fixture();
-  fixture.lead(true);
-  fixture.lessor.grant(5n, 2n);
-  fixture.lessor.grant(6n, 3n);
-  assert.deepEqual(fixture.pass(2_000), ['revoke 5']);
-  assert.deepEqual(fixture.turn(60_000), ['revoke 5'], 'the pending revocation is retried');
-  assert.equal(fixture.lessor.renew(5n), 'expired');
-  assert.deepEqual(fixture.pass(60_999), []);
-  assert.deepEqual(fixture.pass(61_000), ['revoke 6']);
-});
-
-test('a stall of another thread is added to the leases, but only once if the leader was paused too', () => {
-  const fixture = new Fixture();
-  fixture.lead(true);
-  fixture.lessor.grant(5n, 2n);
-  assert.deepEqual([fixture.turn(500), fixture.turn(1_000, 500), fixture.turn(6_000, 5_000)].flat(), []);
-  assert.deepEqual(fixture.pass(7_499), []);
-  assert.deepEqual(fixture.pass(7_500), ['revoke 5']);
-});
-
-test('repeated pauses keep a renewed lease, and an abandoned one only for its TTL outside the pauses', () => {
-  const fixture = new Fixture();
-  fixture.turn(0);
   fixture.lead(true);
   fixture.lessor.grant(5n, 10n);
-  fixture.lessor.grant(6n, 3n);
-  const proposed = [0, 1, 2, 3, 4].map(round => {
-    const afterPause = fixture.turn(round * 7_000 + 5_000);
-    fixture.lessor.renew(6n);
-    return [...afterPause, ...fixture.pass((round + 1) * 7_000)];
-  });
-  assert.deepEqual(proposed, [[], [], [], [], ['revoke 5']]);
+  assert.deepEqual([fixture.turn(5_000), fixture.turn(9_999), fixture.turn(10_000)], [[], [], ['revoke 5']]);
+});
+
+test('after the host was blocked, requests wait until the leases that expired meanwhile are revoked', () => {
+  const fixture = new Fixture();
+  const { expiry, raft } = fixture;
+  fixture.lead(true);
+  fixture.lessor.grant(5n, 2n);
+  fixture.lessor.grant(6n, 5n);
+  fixture.isHostBlocked = true;
+  assert.deepEqual([fixture.pass(2_499), expiry.holdsRequests], [[], false]);
+  assert.deepEqual([fixture.pass(7_000), expiry.holdsRequests], [[], true]);
+  fixture.isHostBlocked = false;
+  assert.deepEqual([fixture.turn(7_001), expiry.holdsRequests], [['revoke 5', 'revoke 6'], true]);
+  raft.committedIndex = raft.lastIndex;
+  assert.equal(expiry.holdsRequests, false);
+});
+
+test('requests stop waiting for a blocked host if no lease has expired after all, or if the leader steps down', () => {
+  for (const ending of ['response', 'demotion']) {
+    const fixture = new Fixture();
+    fixture.lead(true);
+    fixture.lessor.grant(5n, 2n);
+    fixture.isHostBlocked = true;
+    fixture.pass(3_000);
+    assert.equal(fixture.expiry.holdsRequests, true);
+    fixture.lessor.remove(5n);
+    if (ending === 'response') fixture.isHostBlocked = false;
+    else fixture.lead(false);
+    assert.deepEqual([fixture.turn(3_100), fixture.expiry.holdsRequests], [[], false], ending);
+  }
 });
 
 test('lease checkpoints are proposed when enabled, and a renewal clears them', () => {

@@ -26,6 +26,7 @@ function grantAll(lessor: Lessor, count: number, ttlOf: (number: number) => numb
 
 function dueAt(lessor: Lessor, nowMs: number): bigint[] {
   lessor.advance(nowMs);
+  lessor.confirmExpiries(nowMs);
   const due = lessor.dueRevocations();
   lessor.check();
   return due;
@@ -226,18 +227,36 @@ test('a checkpoint that is cleared after the promotion does not shorten the leas
   assert.deepEqual(dueAt(lessor, 21_000), [8n]);
 });
 
-test('extendAfterPause adds the pause to leases, except those whose revocation may be in the log (L6)', () => {
+test('a lease that is past its expiry is neither due nor reported as expired until that is confirmed', () => {
   const lessor = createPrimary();
   lessor.grant(5n, 2n);
   lessor.grant(6n, 4n);
+  lessor.advance(9_000);
+  assert.deepEqual([lessor.dueRevocations(), lessor.timeToLive(5n)?.remainingSeconds], [[], 0]);
+  lessor.confirmExpiries(3_999);
+  assert.deepEqual([lessor.dueRevocations(), lessor.timeToLive(5n)?.remainingSeconds], [[5n], -1]);
+});
+
+test('a waiting renewal keeps a lease only if it was sent before the expiry, and only while it waits', () => {
+  const lessor = createPrimary();
+  grantAll(lessor, 4, () => 2);
+  lessor.advance(9_000);
+  const sentMs = [1_999, 1_999, 2_000].map((atMs, at) => [BigInt(at + 1), atMs] as const);
+  lessor.confirmExpiries(9_000, new Map(sentMs));
+  assert.deepEqual(lessor.dueRevocations().sort(), [3n, 4n]);
+  assert.equal(lessor.timeToLive(1n)?.remainingSeconds, 0);
+  assert.deepEqual(lessor.renew(1n), { ttlSeconds: 2, clearsCheckpoint: false });
+  assert.deepEqual(dueAt(lessor, 9_500), [2n]);
+  assert.deepEqual([dueAt(lessor, 10_999), dueAt(lessor, 11_000)], [[], [1n]]);
+});
+
+test('a waiting renewal does not keep a lease whose revocation may be in the log (L6)', () => {
+  const lessor = createPrimary();
+  lessor.grant(5n, 2n);
   assert.deepEqual(dueAt(lessor, 2_000), [5n]);
-  lessor.advance(4_500);
-  lessor.extendAfterPause(2_500);
+  lessor.confirmExpiries(2_000, new Map([[5n, 0]]));
   assert.equal(lessor.renew(5n), 'expired');
-  assert.equal(lessor.timeToLive(6n)?.remainingSeconds, 2);
   assert.deepEqual(dueAt(lessor, 5_000), [5n], 'revocation must be retried on schedule');
-  assert.deepEqual(dueAt(lessor, 6_499), []);
-  assert.deepEqual(dueAt(lessor, 6_500), [6n]);
 });
 
 test('dueCheckpoints returns at most 1000 checkpoints per call', () => {

@@ -13,6 +13,7 @@ async function recordSleeps(t: TestContext, sharesThread: boolean, actions: ((do
   t.mock.method(doorbell, 'wait', () => void sleeps.push('event loop'));
   const member = {
     ending: false,
+    isLeader: false,
     turn: () => {
       member.ending = actions.length === 0;
       actions.shift()?.(doorbell);
