@@ -1,6 +1,7 @@
 /** Long turns cause no election and lose no renewal, but they extend no lease, and are not seen across a cut link. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Peer } from '../../src/host/grpc/call.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Doorbell } from '../../src/transport/doorbell.js';
 import type { Faults } from '../../src/transport/faults.js';
@@ -40,13 +41,13 @@ function grant(fixture: LoadFixture, ID: bigint): void {
   assert.equal(fixture.request(fixture.leader, Method.LeaseGrant, request), 'ok');
 }
 
-/** Sends a renewal. The result gets its TTL with the response. */
-function renew({ port }: SimulatedMember, ID: bigint): { ttl?: bigint; cancel(): void } {
+/** Sends a renewal, by default from the host's thread. The result gets its TTL with the response. */
+function renew({ port }: SimulatedMember, ID: bigint, peer?: Peer): { ttl?: bigint; cancel(): void } {
   const renewal: ReturnType<typeof renew> = { cancel: () => port.cancel(stream) };
   const received = (message: Uint8Array): void => {
     renewal.ttl = decode('etcdserverpb.LeaseKeepAliveResponse', message).TTL;
   };
-  const stream = port.openStream(Method.LeaseKeepAlive, false, { received, ended: () => {} });
+  const stream = port.openStream(Method.LeaseKeepAlive, false, { received, ended: () => {}, ...(peer && { peer }) });
   port.send(stream, encode('etcdserverpb.LeaseKeepAliveRequest', { ID }));
   return renewal;
 }
@@ -132,6 +133,21 @@ test('a renewal that waits at a busy member keeps its lease only until its clien
     assert.deepEqual(listLeases(fixture), [1n]);
     renewal.cancel();
     assert.ok(fixture.until(() => listLeases(fixture).length === 0) < REVOCATION_MS);
+  });
+});
+
+test('a client in another process has a whole TTL after a response that a long turn has delayed', () => {
+  withLoadFixture(fixture => {
+    const follower = fixture.followers[0]!;
+    const { lessor } = fixture.leader.running!.state.applier;
+    grant(fixture, 1n);
+    fixture.wait(1_500);
+    const renewal = renew(follower, 1n, { address: '10.0.0.1', port: 1, commonName: undefined });
+    fixture.until(() => lessor.timesLeft().get(1n) === TTL_MS);
+    beginTurns(fixture, [follower], 4_000);
+    assert.ok(fixture.until(() => renewal.ttl === 5n) >= 4_000, 'the response has waited');
+    const livedMs = fixture.until(() => listLeases(fixture).length === 0);
+    assert.ok(livedMs >= TTL_MS && livedMs < TTL_MS + REVOCATION_MS, `${livedMs} ms`);
   });
 });
 

@@ -311,8 +311,8 @@ export class MemberPort {
       endWaiter(waiter, isTooLarge ? ErrorCode.RequestTooLarge : ErrorCode.RequestTooManyRequests, '');
       return;
     }
-    this.renewals.onRequest(streamId, message);
     this.#send(EnvelopeKind.Message, 0, streamId, message);
+    if (this.renewals.onRequest(streamId, message)) this.flush();
   }
 
   /** Notifies the member that the client has sent its last message. */
@@ -406,7 +406,7 @@ export class MemberPort {
         this.#parts.get(requestId)?.push(cloneBytes(payload));
         return;
       case EnvelopeKind.Message:
-        this.renewals.onResponse(requestId);
+        this.renewals.onResponse(requestId, payload);
         this.#deliverMessage(requestId, payload, !(payload.buffer instanceof SharedArrayBuffer), undefined);
         return;
       case EnvelopeKind.FanOut:

@@ -5,6 +5,9 @@
  * A renewal has the earliest time at which its client may have sent it. A client on the host's thread has sent it just
  * now. The renewal of any other client may have waited in its socket since the last query, after which the host read
  * all sockets.
+ *
+ * Many clients time their next renewal from the response. If a stall has delayed that response, the renewal therefore
+ * counts as waiting for one more TTL. That does not apply on the host's thread, whose client may be the cause.
  */
 import { ProtoError } from '../../base/proto.js';
 import type { Clock } from '../../runtime/clock.js';
@@ -12,9 +15,13 @@ import { decode } from '../../wire/schema.js';
 import type { Peer } from '../grpc/call.js';
 import { isOnOwnThread } from './own-connections.js';
 
+/** A response that takes longer counts as delayed. A client has more time than this to spare. */
+const RESPONSE_MS_MAX = 100;
+
 interface Renewal {
   readonly leaseId: bigint | undefined;
   readonly sentMs: number;
+  readonly arrivedMs: number;
 }
 
 interface Stream {
@@ -28,6 +35,10 @@ interface Stream {
 export class WaitingRenewals {
   readonly #clock: Clock;
   readonly #streams = new Map<number, Stream>();
+  /** The renewals with a delayed response, by lease, until its TTL has passed. */
+  readonly #delayed = new Map<bigint, Renewal & { readonly untilMs: number }>();
+  /** The size of `#delayed` after its last pruning. */
+  #prunedSize = 0;
   #queriedMs = 0;
 
   constructor(clock: Clock) {
@@ -39,18 +50,30 @@ export class WaitingRenewals {
     this.#streams.set(streamId, { isOnOwnThread: isOnOwnThread(peer), renewals: [], responses: 0 });
   }
 
-  onRequest(streamId: number, request: Uint8Array): void {
+  /** Returns whether the renewal must be published at once, because its client may block the host next. */
+  onRequest(streamId: number, request: Uint8Array): boolean {
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) return;
-    const sentMs = stream.isOnOwnThread ? this.#clock.nowMs() : this.#queriedMs;
-    stream.renewals.push({ leaseId: readLeaseId(request), sentMs });
+    if (stream === undefined) return false;
+    const arrivedMs = this.#clock.nowMs();
+    const sentMs = stream.isOnOwnThread ? arrivedMs : this.#queriedMs;
+    stream.renewals.push({ leaseId: readLeaseId(request), sentMs, arrivedMs });
+    return stream.isOnOwnThread;
   }
 
-  onResponse(streamId: number): void {
+  onResponse(streamId: number, response: Uint8Array): void {
     const stream = this.#streams.get(streamId);
-    if (stream === undefined || 2 * ++stream.responses < stream.renewals.length) return;
-    stream.renewals.splice(0, stream.responses);
-    stream.responses = 0;
+    const renewal = stream?.renewals[stream.responses];
+    if (stream === undefined || renewal === undefined) return;
+    stream.responses += 1;
+    if (2 * stream.responses >= stream.renewals.length) {
+      stream.renewals.splice(0, stream.responses);
+      stream.responses = 0;
+    }
+    const nowMs = this.#clock.nowMs();
+    if (stream.isOnOwnThread || nowMs - renewal.arrivedMs <= RESPONSE_MS_MAX) return;
+    const { ID, TTL } = decode('etcdserverpb.LeaseKeepAliveResponse', response);
+    this.#delayed.set(ID, { ...renewal, leaseId: ID, untilMs: nowMs + Number(TTL) * 1_000 });
+    if (this.#delayed.size > 2 * this.#prunedSize) this.#prune();
   }
 
   close(streamId: number): void {
@@ -64,7 +87,15 @@ export class WaitingRenewals {
   /** Returns the waiting renewals. The host must have read its sockets since the query arrived at `queriedMs`. */
   list(queriedMs: number): Renewal[] {
     this.#queriedMs = queriedMs;
-    return [...this.#streams.values()].flatMap(({ renewals, responses }) => renewals.slice(responses));
+    this.#prune();
+    const waiting = [...this.#streams.values()].flatMap(({ renewals, responses }) => renewals.slice(responses));
+    return [...waiting, ...this.#delayed.values()];
+  }
+
+  #prune(): void {
+    const nowMs = this.#clock.nowMs();
+    for (const [id, { untilMs }] of this.#delayed) if (untilMs <= nowMs) this.#delayed.delete(id);
+    this.#prunedSize = this.#delayed.size;
   }
 }
 

@@ -3,11 +3,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Mesh } from '../../../src/host/cluster/mesh.js';
 import type { LocalMember } from '../../../src/host/cluster/remote-members.js';
+import { WaitingRenewals } from '../../../src/host/member/waiting-renewals.js';
 import { Bridge } from '../../../src/host/peers/bridge.js';
+import { realClock } from '../../../src/runtime/real-clock.js';
 import { createDoorbell, Doorbell } from '../../../src/transport/doorbell.js';
 import { EnvelopeKind, FLAG_CAN_WAIT } from '../../../src/transport/envelope.js';
 import { Receiver } from '../../../src/transport/receiver.js';
 import { Sender } from '../../../src/transport/sender.js';
+import { Method } from '../../../src/wire/methods.js';
+import { decode, encode } from '../../../src/wire/schema.js';
 import { eventually } from '../../support/wait.js';
 
 const MESSAGE = Buffer.alloc(1_000_000, 'm');
@@ -33,7 +37,8 @@ function setUp() {
     reset: () => assert.fail('the link is healthy'),
   };
   const mesh = new Mesh();
-  const handle = { position: mesh.join(0xan), connect: () => undefined };
+  const port = { clock: realClock, renewals: new WaitingRenewals(realClock) };
+  const handle = { position: mesh.join(0xan), connect: () => undefined, port };
   const local = { mesh, hostDoorbell: createDoorbell(), member: { handle } } as unknown as LocalMember;
   const bridge = new Bridge(link, local, { connected: () => undefined, detached: () => undefined });
   const rings = mesh.between(handle.position, bridge.position);
@@ -42,7 +47,7 @@ function setUp() {
     sender: new Sender({ link: rings.toPeer, ...end }),
     receiver: new Receiver({ link: rings.fromPeer, ...end }),
   };
-  return { link, bridge, member, doorbell: new Doorbell(mesh.doorbell(handle.position)) };
+  return { link, bridge, member, port, doorbell: new Doorbell(mesh.doorbell(handle.position)) };
 }
 
 test("a backed-up link leaves messages in the member's ring, and later gets them in order", () => {
@@ -114,4 +119,18 @@ test('a message that can wait wakes a member on standby only after a timeout', a
   follower.bridge.onBatchEnd();
   assert.deepEqual([follower.member.receiver.isIdle, follower.doorbell.block(0)], [false, false]);
   await eventually(() => follower.doorbell.block(0));
+});
+
+test("the bridge tells a remote leader which renewals wait, without the member's help", async t => {
+  const { link, bridge, member, port } = setUp();
+  const send = t.mock.method(link, 'send');
+  port.renewals.open(1, undefined);
+  for (const ID of [5n, 6n]) port.renewals.onRequest(1, encode('etcdserverpb.LeaseKeepAliveRequest', { ID }));
+  port.renewals.onResponse(1, encode('etcdserverpb.LeaseKeepAliveResponse', { ID: 5n, TTL: 2n }));
+  bridge.onFrame(EnvelopeKind.PeerCall, Method.LeaseLeases, 9, new Uint8Array());
+  bridge.onBatchEnd();
+  const [kind, error, id, payload] = (await eventually(() => send.mock.calls[0])).arguments;
+  assert.deepEqual([kind, error, id], [EnvelopeKind.PeerReply, 0, 9]);
+  assert.deepEqual(decode('kvorumpb.WaitingRenewals', payload).ids, [6n]);
+  assert.equal(member.receiver.isIdle, true);
 });
