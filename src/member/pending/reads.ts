@@ -6,8 +6,14 @@
  *                                           `──(timeout or leader change)──> read.failed()
  *
  * Each read provides its own callbacks, so this file is independent of ranges, leases and members. All reads of a turn
- * share one batch and one ReadIndex request. A batch that is not confirmed in time is retried with a new context, never
- * the same one (etcd #20418). As in etcd, a leader change fails the batches that were requested before it.
+ * share one batch, whose number is the context of its ReadIndex request. As in etcd, a leader change fails the batches
+ * that were requested before it.
+ *
+ * A response confirms its batch and all earlier ones, however late it is. That is linearizable: a context is first sent
+ * after all reads of those batches have arrived, and the leader takes its commit index and confirms its leadership after
+ * it has received the request. The index therefore covers every write that was acknowledged before one of the reads
+ * arrived. So only the newest batch is retried, and with the same context. etcd needs a new one (etcd #20418) because
+ * its heartbeats carry the context; here they carry a position that the leader assigns (raft/read-index.ts).
  *
  * Invariant (B2): every read is confirmed once, fails once, or is skipped because its call is closed.
  */
@@ -48,8 +54,8 @@ export class CallRead implements Read {
 
 interface Batch {
   reads: readonly Read[];
+  readonly context: number;
   readonly startedMs: number;
-  requestedMs: number;
   /** The index that this member must have applied; 0 until Raft confirms the batch. */
   index: number;
 }
@@ -59,12 +65,13 @@ const READ_INDEX_RETRY_MS = 500;
 
 export class Reads {
   #collected: Read[] = [];
-  /** Batches that wait for Raft's response, by the context of the request. */
-  readonly #inFlight = new Map<number, Batch>();
-  /** Batches that Raft dropped because there is no leader. They are retried every turn. */
-  #dropped: Batch[] = [];
+  /** Batches that wait for Raft's response, oldest first. */
+  #unconfirmed: Batch[] = [];
   #confirmed: Batch[] = [];
   #nextContext: number;
+  /** The context of the last request that Raft has accepted, or 0 once its retry is due. */
+  #requestedContext = 0;
+  #requestedMs = 0;
   /** The latest time at which the leader that confirmed a batch is known to have been the only leader. */
   leaderConfirmedMs = Number.NEGATIVE_INFINITY;
   /** The number of batches that were not confirmed in time. */
@@ -81,7 +88,7 @@ export class Reads {
   }
 
   get size(): number {
-    const batches = [...this.#inFlight.values(), ...this.#dropped, ...this.#confirmed];
+    const batches = [...this.#unconfirmed, ...this.#confirmed];
     return batches.reduce((size, { reads }) => size + reads.length, this.#collected.length);
   }
 
@@ -89,28 +96,31 @@ export class Reads {
     this.#collected.push(read);
   }
 
-  /** Requests a ReadIndex for the reads of this turn, and retries batches that were dropped or got no response. */
+  /**
+   * Requests a ReadIndex for the reads of this turn, or retries the last request if it got no response. Without a leader
+   * Raft drops the request, which is then retried every turn.
+   */
   requestReadIndex(raft: Raft, nowMs: number): void {
-    if (this.#dropped.length > 0) {
-      const retries = this.#dropped;
-      this.#dropped = [];
-      for (const batch of retries) this.#requestBatch(raft, batch, nowMs);
+    if (this.#collected.length > 0) {
+      this.#unconfirmed.push({ reads: this.#collected, context: this.#nextContext++, startedMs: nowMs, index: 0 });
+      this.#collected = [];
     }
-    if (this.#inFlight.size > 0) this.#retryTimedOut(raft, nowMs);
-    if (this.#collected.length === 0) return;
-    const batch = { reads: this.#collected, startedMs: nowMs, requestedMs: nowMs, index: 0 };
-    this.#collected = [];
-    this.#requestBatch(raft, batch, nowMs);
+    const newest = this.#unconfirmed.at(-1);
+    if (newest === undefined) return;
+    if (nowMs - this.#requestedMs >= READ_INDEX_RETRY_MS) this.#requestedContext = 0;
+    if (newest.context === this.#requestedContext || raft.readIndex(newest.context) === 'dropped') return;
+    this.#requestedContext = newest.context;
+    this.#requestedMs = nowMs;
   }
 
-  /** Records that Raft has confirmed the batch `context`. Its reads can be served once `index` is applied. */
+  /** Records Raft's response to the request `context`. The reads up to it can be served once `index` is applied. */
   confirm(context: number, index: number): void {
-    const batch = this.#inFlight.get(context);
-    if (batch === undefined) return;
-    this.#inFlight.delete(context);
-    batch.index = index;
-    this.leaderConfirmedMs = Math.max(this.leaderConfirmedMs, batch.requestedMs);
-    this.#confirmed.push(batch);
+    for (const batch of this.#takeThrough(context)) {
+      batch.index = index;
+      // The response may be to the batch's first request.
+      this.leaderConfirmedMs = batch.startedMs;
+      this.#confirmed.push(batch);
+    }
   }
 
   /** Confirms the reads that waited for `appliedIndex` or less. Returns whether any of them is not a key read. */
@@ -141,9 +151,8 @@ export class Reads {
 
   /** Fails the in-flight batches after a leader change, because the previous leader will not confirm them. */
   leaderChanged(): void {
-    const batches = [...this.#inFlight.values()];
+    const batches = this.#takeThrough(this.#requestedContext);
     this.failedBatches += batches.length;
-    this.#inFlight.clear();
     for (const batch of batches) fail(batch, ErrorCode.LeaderChanged);
   }
 
@@ -160,25 +169,14 @@ export class Reads {
       timedOut.push(batch);
       return false;
     };
-    for (const [context, batch] of this.#inFlight) if (!isInTime(batch)) this.#inFlight.delete(context);
-    this.#dropped = this.#dropped.filter(isInTime);
+    this.#unconfirmed = this.#unconfirmed.filter(isInTime);
     this.slowBatches += timedOut.length;
     for (const batch of timedOut) fail(batch, ErrorCode.Timeout);
   }
 
-  #retryTimedOut(raft: Raft, nowMs: number): void {
-    for (const [context, batch] of this.#inFlight) {
-      if (nowMs - batch.requestedMs < READ_INDEX_RETRY_MS) continue;
-      this.#inFlight.delete(context);
-      this.#requestBatch(raft, batch, nowMs);
-    }
-  }
-
-  #requestBatch(raft: Raft, batch: Batch, nowMs: number): void {
-    const context = this.#nextContext++;
-    batch.requestedMs = nowMs;
-    if (raft.readIndex(context) === 'dropped') this.#dropped.push(batch);
-    else this.#inFlight.set(context, batch);
+  /** Removes and returns the unconfirmed batch `context` and the earlier ones. Returns none if there is no such batch. */
+  #takeThrough(context: number): Batch[] {
+    return this.#unconfirmed.splice(0, this.#unconfirmed.findIndex(batch => batch.context === context) + 1);
   }
 }
 

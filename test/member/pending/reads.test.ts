@@ -73,7 +73,7 @@ test('Reads.applied returns true only if it confirmed a read that is not a key r
   assert.deepEqual(outcomes.take(), ['1', '2', '3', '4']);
 });
 
-test('a ReadIndex retry uses a new context, and a response to the old one is ignored', () => {
+test('a ReadIndex request is retried, and a late response proves the leadership only as of the first request', () => {
   const reads = new Reads(1);
   const outcomes = new Outcomes();
   const { raft, contexts } = fakeRaft(() => 'forwarded');
@@ -83,13 +83,29 @@ test('a ReadIndex retry uses a new context, and a response to the old one is ign
   assert.equal(contexts.length, 1);
   reads.requestReadIndex(raft, 500);
   assert.equal(contexts.length, 2);
-  assert.notEqual(contexts[0], contexts[1]);
-  reads.confirm(contexts[0] as number, 1);
-  reads.applied(10);
-  assert.deepEqual(outcomes.take(), []);
-  reads.confirm(contexts[1] as number, 1);
-  reads.applied(10);
+  for (const context of contexts) {
+    reads.confirm(context, 1);
+    reads.applied(10);
+    assert.equal(reads.size, 0);
+  }
   assert.deepEqual(outcomes.take(), ['1']);
+  assert.equal(reads.leaderConfirmedMs, 0);
+});
+
+test('a ReadIndex response confirms the reads that arrived before its request, and no later one', () => {
+  const reads = new Reads(1);
+  const outcomes = new Outcomes();
+  const { raft, contexts } = fakeRaft(() => 'forwarded');
+  for (const id of [1, 2, 3]) {
+    reads.add(outcomes.read(id));
+    reads.requestReadIndex(raft, id);
+  }
+  reads.requestReadIndex(raft, 600);
+  const [first, second, third] = contexts as [number, number, number];
+  assert.deepEqual(contexts.slice(3), [third], 'only the newest batch is retried');
+  for (const context of [third + 1, second, second, first]) reads.confirm(context, 1);
+  reads.applied(10);
+  assert.deepEqual(outcomes.take(), ['1', '2']);
 });
 
 test('a leader change fails in-flight reads but not those that wait for a leader', () => {
