@@ -196,6 +196,7 @@ export class CorruptionCheck {
       onResponse: (payload: Uint8Array) => settle(decodeHashResult(payload)),
       onError: (error: number) => (error === EtcdErrorCode.FutureRev ? again() : settle(undefined)),
       onLost: again,
+      isWaiting: () => round.kind === 'initial' && this.#round === round,
     };
     const { restores } = this.#context.open.state.checkpoints;
     const payload = encode('kvorumpb.PeerHashRequest', { revision, restores });

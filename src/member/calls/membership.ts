@@ -45,6 +45,7 @@ interface Change {
   /** A client of this member, or another member that has forwarded its client's request. */
   readonly waiter: Waiter;
   readonly method: number;
+  readonly nodeId: MemberId;
   readonly data: Uint8Array;
   /** The time at which Raft accepted it; undefined until then. */
   sentMs: number | undefined;
@@ -97,7 +98,7 @@ export class MembershipCalls {
   /** Proposes the next change, if Raft can accept one, and sends promotions to the leader. */
   offer(nowMs: number): void {
     this.#nowMs = nowMs;
-    const { raft } = this.#context.open;
+    const { raft, state } = this.#context.open;
     this.#dropClosed();
     if (this.#promotions.size > 0 && raft.leader !== NO_MEMBER && nowMs >= this.#notBeforeMs) {
       for (const promotion of this.#promotions) if (!promotion.isInFlight) this.#sendPromotion(promotion);
@@ -107,16 +108,21 @@ export class MembershipCalls {
     const next = changes.find(({ sentMs }) => sentMs === undefined);
     if (next === undefined || changes.some(change => this.#isInFlight(change))) return;
     if (raft.isLeader && raft.confChangePending) return;
+    // On a slow link a promotion arrives several times. An entry for a copy would displace the caller's next change.
+    if (next.method === Method.MemberPromote && state.members.get(next.nodeId)?.isLearner === false) {
+      next.waiter.end(EtcdErrorCode.MemberNotLearner);
+      return;
+    }
     if (raft.propose([{ type: EntryType.ConfChange, data: next.data }]) !== 'dropped') next.sentMs = nowMs;
   }
 
   /** Responds to the call, if there is one on this member, whose configuration change was applied. */
-  applied({ requestId, nodeId, error }: AppliedConfChange): void {
+  applied({ requestId, error }: AppliedConfChange): void {
     const change = this.#changes.get(requestId);
     if (change === undefined) return;
     this.#changes.delete(requestId);
     if (error !== undefined) change.waiter.end(error);
-    else this.#respond(change, nodeId);
+    else this.#respond(change);
   }
 
   /**
@@ -200,7 +206,8 @@ export class MembershipCalls {
       call.reply(encode('etcdserverpb.MemberPromoteResponse', { header: this.#header(), members }));
     };
     const request = encode('etcdserverpb.MemberPromoteRequest', { ID: id });
-    calls.call(open.raft.leader, Method.MemberPromote, request, { onResponse, onError, onLost }, this.#nowMs);
+    const caller = { onResponse, onError, onLost, isWaiting: () => !call.closed };
+    calls.call(open.raft.leader, Method.MemberPromote, request, caller, this.#nowMs);
   }
 
   /** Validates and proposes a promotion. Only the leader knows how much of the log a learner has. */
@@ -234,7 +241,7 @@ export class MembershipCalls {
   #propose(waiter: Waiter, method: number, type: ConfChangeType, nodeId: MemberId, context: Uint8Array): void {
     const id = this.#context.requestIds.next();
     const data = encodeConfChange({ id, type, nodeId, context });
-    this.#changes.set(id, { waiter, method, data, sentMs: undefined });
+    this.#changes.set(id, { waiter, method, nodeId, data, sentMs: undefined });
   }
 
   /** Returns whether a change is in flight. After an election timeout it may be lost, so the next one may be sent. */
@@ -242,7 +249,7 @@ export class MembershipCalls {
     return sentMs !== undefined && this.#nowMs - sentMs < this.#context.open.boot.settings.electionTimeoutMs;
   }
 
-  #respond({ waiter, method }: Change, nodeId: MemberId): void {
+  #respond({ waiter, method, nodeId }: Change): void {
     const { members } = this.#context.open.state;
     const response = { header: this.#header(), members: members.list().map(memberMessage) };
     if (method === Method.MemberAdd) {

@@ -5,8 +5,10 @@
  *
  *     call(leader, method, payload) --PeerCall--> leader confirms its leadership --PeerReply--> onResponse | onError
  *
- * Requests and responses can get lost, like all messages between members. If no response arrives in time, or the leader
- * changes, `onLost` is called and the caller retries.
+ * Requests and responses can get lost, like all messages between members, and a slow link looks the same. At its
+ * timeout, a request whose caller still waits is therefore sent again with the same id, and the first response to any
+ * copy completes the call. The peer may serve several copies, as after a link has duplicated one. If the caller no
+ * longer waits, or the leader changes, `onLost` is called.
  *
  * Invariant: every call completes exactly once, with `onResponse`, `onError` or `onLost`.
  */
@@ -22,6 +24,8 @@ export interface PeerCaller {
   onResponse(payload: Uint8Array): void;
   onError(error: EtcdErrorCode): void;
   onLost(): void;
+  /** Returns whether to send the request again at its timeout. Without this method, it is sent once. */
+  isWaiting?(): boolean;
 }
 
 /** An incoming request from another member. */
@@ -55,8 +59,10 @@ export class PeerRequest implements Waiter {
 interface OutstandingCall {
   readonly to: MemberId;
   readonly method: number;
+  readonly payload: Uint8Array;
   readonly caller: PeerCaller;
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
+  sentMs: number;
   readonly isToLeader: boolean;
 }
 
@@ -80,6 +86,7 @@ export class PeerCalls {
     this.#nextId = (startNumber * 2 ** 20) >>> 0;
   }
 
+  /** Sends a request. `payload` must not change until the call completes. */
   call(
     to: MemberId,
     method: number,
@@ -90,9 +97,10 @@ export class PeerCalls {
   ): void {
     const id = this.#nextId;
     this.#nextId = (id + 1) >>> 0;
-    const deadlineMs = nowMs + (options?.timeoutMs ?? this.#timeoutMs);
-    this.#outstanding.set(id, { to, method, caller, deadlineMs, isToLeader: options === undefined });
-    // If the ring is full, the request is lost like any other message, and `onLost` is called at its timeout.
+    const timeoutMs = options?.timeoutMs ?? this.#timeoutMs;
+    const isToLeader = options === undefined;
+    this.#outstanding.set(id, { to, method, payload, caller, timeoutMs, sentMs: nowMs, isToLeader });
+    // If the ring is full, the request is lost like any other message.
     this.#peers.sendCall(to, method, id, payload);
   }
 
@@ -120,9 +128,15 @@ export class PeerCalls {
     this.#dropLost(outstanding => outstanding.method === method);
   }
 
-  /** Treats requests that have timed out as lost. Called each tick. */
+  /** Sends the requests that have timed out again, or treats them as lost. Called each tick. */
   tick(nowMs: number): void {
-    this.#dropLost(({ deadlineMs }) => nowMs >= deadlineMs);
+    const isTimedOut = ({ sentMs, timeoutMs }: OutstandingCall): boolean => nowMs >= sentMs + timeoutMs;
+    for (const [id, outstanding] of this.#outstanding) {
+      if (!isTimedOut(outstanding) || outstanding.caller.isWaiting?.() !== true) continue;
+      outstanding.sentMs = nowMs;
+      this.#peers.sendCall(outstanding.to, outstanding.method, id, outstanding.payload);
+    }
+    this.#dropLost(isTimedOut);
   }
 
   #dropLost(isLost: (outstanding: OutstandingCall) => boolean): void {

@@ -243,6 +243,19 @@ test('a follower forwards a promotion, retries when it is lost, and relays the r
   assert.deepEqual(fixture.takeResponses(), ['1: LearnerNotReady']);
 });
 
+test('a follower accepts the response to the first copy of a promotion, and sends none after its call has ended', () => {
+  const fixture = new Fixture();
+  Object.assign(fixture.raft, { leader: OTHER, isLeader: false });
+  for (const id of [1, 2]) fixture.promote(id, 78n);
+  fixture.calls.offer(0);
+  fixture.clients.cancel(2);
+  fixture.peerCalls.tick(ELECTION_TIMEOUT_MS);
+  fixture.calls.offer(ELECTION_TIMEOUT_MS);
+  assert.equal(fixture.sent.length, 3);
+  fixture.peerCalls.reply(OTHER, fixture.sent[0]!.id, EtcdErrorCode.LearnerNotReady, new Uint8Array(0));
+  assert.deepEqual(fixture.takeResponses(), ['1: LearnerNotReady']);
+});
+
 test('a forwarded promotion that is not applied in time is dropped', () => {
   const fixture = new Fixture();
   fixture.add(1, PEER_URL, true);
