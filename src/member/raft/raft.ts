@@ -227,9 +227,9 @@ export class Raft {
 
   /**
    * Requests a linearizable read. Once it is confirmed, Ready.readStates contains {index, context}; serve the read when
-   * that index is applied. The response may never arrive (lost message, new leader). Always retry with a NEW context,
-   * one not even used before a restart: the leader may still respond to the previous incarnation's request, with an
-   * older index.
+   * that index is applied. The response may never arrive (lost message, new leader). A retry may repeat the context,
+   * but a later read needs a new one, not even used before a restart: the leader may still respond to the earlier
+   * request, with an older index.
    */
   readIndex(context: number): ProposalResult {
     const core = this.#core;
