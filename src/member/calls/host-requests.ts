@@ -191,6 +191,8 @@ export class HostRequestCalls {
     if (lessor.forceScan()) return true;
     if ((lessor.isRevoking || this.#context.periodicTasks.isCompacting) && !call.closed) return false;
     this.#jump = undefined;
+    // The host retries a step that has timed out, and the response to that lists these leases too.
+    if (call.closed) return false;
     const expired = lessor.takeExpired(this.#offsetMs < this.#untilMs);
     call.reply(encode('kvorumpb.HostResponse', { expired, held }));
     return false;
