@@ -2,6 +2,7 @@
 
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { DependentCheckpoints } from '../host/cluster/dependents.js';
+import { toUnknownOutcome } from '../host/cluster/unknown-outcome.js';
 import { type AnyCheckpoint, CheckpointStack } from '../runtime/checkpoint-stack.js';
 import { realClock } from '../runtime/real-clock.js';
 import { CHECKPOINTS_MAX } from './actions.js';
@@ -58,7 +59,9 @@ export class Checkpoints {
     this.#taken += 1;
     const name = `c${this.#taken}`;
     this.#stack.push({ name, checkpoint, createdAt: realClock.wallMs() });
-    for (const oldest of this.#stack.entries.slice(0, -CHECKPOINTS_MAX)) await this.#stack.release(oldest);
+    // The new checkpoint exists even if a release fails, and the next one tries that release again.
+    const excess = this.#stack.entries.slice(0, -CHECKPOINTS_MAX);
+    await Promise.allSettled(excess.map(oldest => this.#stack.release(oldest)));
     return { checkpoint: name, revision: checkpoint.revision };
   }
 
@@ -73,7 +76,9 @@ export class Checkpoints {
   async restoreWith<Result>(name: string, restore: (checkpoint: AnyCheckpoint) => Promise<Result>): Promise<Result> {
     const entry = this.#find(name);
     const result = await restore(entry.checkpoint);
-    await this.#stack.releaseAfter(entry);
+    await this.#stack.releaseAfter(entry).catch(error => {
+      throw toUnknownOutcome(error, `${name} is restored, but later checkpoints remain`, 'repeat the restore');
+    });
     return result;
   }
 

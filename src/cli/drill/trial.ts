@@ -92,7 +92,8 @@ export async function runTrial(
   try {
     return await new Trial(name, drill, { workspace, cluster, lab, port, starvation, showProgress }).run();
   } catch (cause) {
-    if (!(cause instanceof EtcdError)) throw cause;
+    const isInterrupted = cause instanceof StartError && cause.code === 'KVORUM_OUTCOME_UNKNOWN';
+    if (!(isInterrupted || cause instanceof EtcdError)) throw cause;
     const advice = starvation.describe() ?? 'run with --log-level info to see why';
     const message = `the cluster failed during ${name}: ${cause.message}; ${advice}`;
     throw new StartError('KVORUM_COMMAND_FAILED', message, { cause });

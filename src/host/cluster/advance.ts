@@ -19,6 +19,7 @@ import type { HostedCluster, HostedMember } from './hosted-cluster.js';
 import { createUndecidedError, findNamedLeases, type LeaseNames, type NamedLeases } from './named-leases.js';
 import { RenewalCheck } from './renewal-check.js';
 import type { AdvanceOptions, AdvanceResult } from './test-cluster.js';
+import { toUnknownOutcome } from './unknown-outcome.js';
 
 /** One call of `advance`, from one clock offset to another. */
 interface Jump extends NamedLeases {
@@ -26,6 +27,7 @@ interface Jump extends NamedLeases {
   readonly untilMs: number;
   /** Set once the clients have settled. */
   renewals?: RenewalCheck;
+  hasMovedClients?: boolean;
 }
 
 /** A hundred years. */
@@ -72,8 +74,15 @@ export class ClusterClock<Member extends HostedMember> {
       const fromMs = clockOffset.ms;
       const untilMs = fromMs + Math.ceil(seconds * 1_000);
       const named = names.keep.length + names.expire.length === 0 ? NO_NAMED_LEASES : await this.#findNamed(names);
+      const jump: Jump = { ...named, fromMs, untilMs };
       try {
-        return await this.#jump({ ...named, fromMs, untilMs }, clients === true);
+        return await this.#jump(jump, clients === true);
+      } catch (error) {
+        if (clockOffset.ms === fromMs && jump.hasMovedClients !== true) throw error;
+        const leftMs = untilMs - clockOffset.ms;
+        const progress = `advance has stopped after ${(clockOffset.ms - fromMs) / 1_000} of ${seconds} s`;
+        const next = leftMs > 0 ? `advance by the remaining ${leftMs / 1_000} s` : 'the leases that are due expire';
+        throw toUnknownOutcome(error, progress, next);
       } finally {
         if (tokens !== undefined) tokens.clockOffsetMs += clockOffset.ms - fromMs;
       }
@@ -146,6 +155,7 @@ export class ClusterClock<Member extends HostedMember> {
     for (const id of [...keptAlive, ...listKeptByHost(jump)]) unrenewed.delete(id);
     for (const id of jump.expire) unrenewed.add(id);
     for (const holder of holders) holder.advance(jump.untilMs - jump.fromMs, unrenewed);
+    jump.hasMovedClients = holders.length > 0;
   }
 
   /** Without this, a client would notice that its lease has ended only at its next renewal, in real time. */

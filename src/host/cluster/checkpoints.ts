@@ -16,6 +16,7 @@ import type { HostRequest, HostRequests, HostResponse } from './host-requests.js
 import type { MembershipManager } from './membership.js';
 import type { Resources } from './resources.js';
 import type { MemberSupervisor } from './supervisor.js';
+import { toUnknownOutcome } from './unknown-outcome.js';
 
 /** A saved state of the cluster: keys with their revisions, leases, users and roles, alarms, members. */
 export interface Checkpoint {
@@ -27,7 +28,8 @@ export interface Checkpoint {
    * Members that were added since are removed. Checkpoints of a later revision or compaction are released.
    *
    * @throws {@link StartError} with `KVORUM_CHECKPOINT_RELEASED`, with `KVORUM_MEMBERSHIP_CHANGED` if a member was
-   * removed or promoted since, with `KVORUM_KUBERNETES_RUNNING` under `startKubernetes`, or with `KVORUM_NO_LEADER`.
+   * removed or promoted since, with `KVORUM_KUBERNETES_RUNNING` under `startKubernetes`, or with `KVORUM_NO_LEADER`;
+   * nothing has changed then. After `KVORUM_OUTCOME_UNKNOWN`, the state may have been restored; repeat the call.
    * @example
    * const checkpoint = await cluster.checkpoint();
    * await cluster.client().put('greeting', 'hello');
@@ -37,7 +39,8 @@ export interface Checkpoint {
   /**
    * Releases the checkpoint. Until then, compactions free no space.
    *
-   * @throws {@link StartError} with `KVORUM_NO_LEADER`.
+   * @throws {@link StartError} with `KVORUM_NO_LEADER` if nothing has changed. After `KVORUM_OUTCOME_UNKNOWN`, the
+   * checkpoint may have been released; repeat the call.
    */
   release(): Promise<void>;
 }
@@ -157,7 +160,7 @@ export class Checkpoints {
       const checkpoint: Checkpoint = {
         revision: Number(response.revision),
         restore: () => requests.enqueue(() => this.#restore(saved)),
-        release: () => requests.enqueue(async () => void (await this.#propose({ release: number }))),
+        release: () => requests.enqueue(async () => void (await this.#change('release', { release: number }))),
       };
       const saved: SavedState = {
         checkpoint,
@@ -182,16 +185,30 @@ export class Checkpoints {
     this.#checkRestorable();
     this.#interceptor.skipRevision(undefined);
     const request = { restore: number, has_copy: copy !== undefined };
-    const response = await this.#propose(request);
-    if (response.needs_copy) await this.#propose({ ...request, copy });
+    const response = await this.#change('restore', request);
+    if (response.needs_copy) await this.#change('restore', { ...request, copy });
     this.#current = saved;
     // A JWT that was valid at the checkpoint is valid again, as a simple token is.
     if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;
     // The file keeps its size, which counts against the quota.
     const hasGrown = response.is_full || response.needs_copy || response.size_bytes > sizeBytesMax;
-    await this.#requests.catchUp(hasGrown ? defragment : undefined);
-    const added = this.#membership.members.filter(({ id, removed }) => !removed && !memberIds.includes(id));
-    for (const { id } of added) await this.#membership.remove(id);
+    try {
+      await this.#requests.catchUp(hasGrown ? defragment : undefined);
+      const added = this.#membership.members.filter(({ id, removed }) => !removed && !memberIds.includes(id));
+      for (const { id } of added) await this.#membership.remove(id);
+    } catch (error) {
+      throw toUnknownOutcome(error, 'the data is restored, but the members may not be', 'repeat the restore');
+    }
+  }
+
+  /** Like `#propose`, for a request that cannot be undone if it is committed after its timeout. */
+  async #change(operation: 'restore' | 'release', action: HostRequest): Promise<HostResponse> {
+    try {
+      return await this.#propose(action);
+    } catch (error) {
+      const wasSent = (error as Error).cause !== undefined;
+      throw wasSent ? toUnknownOutcome(error, `the outcome of the ${operation} is unknown`, 'repeat it') : error;
+    }
   }
 
   async #propose(action: HostRequest): Promise<HostResponse> {

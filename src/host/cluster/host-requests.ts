@@ -39,7 +39,10 @@ export class HostRequests<Member extends HostedMember> {
     return this.#cluster.awaited(this.#operations.run(operation));
   }
 
-  /** Runs `attempt` with the leader, and again after an EtcdError. Rejects with StartError at the timeout. */
+  /**
+   * Runs `attempt` with the leader, and again after an EtcdError. Rejects with StartError at the timeout. That error has
+   * a `cause` if there was an attempt, which may still take effect.
+   */
   async withLeader<Result>(attempt: (leader: Member) => Promise<Result>): Promise<Result> {
     const { clock } = this.#cluster;
     const deadlineMs = clock.nowMs() + this.topology.timeoutMs;
@@ -58,7 +61,7 @@ export class HostRequests<Member extends HostedMember> {
     const outcome = await poll(clock, tryLeader, { delayMs: RETRY_MS, deadlineMs });
     if (outcome !== undefined) return outcome.result;
     const reason = cause?.message ?? 'no leader has a quorum';
-    const message = `the cluster does not respond: ${reason}; start, resume or reconnect a majority of its members`;
+    const message = `the cluster does not respond: ${reason}; ${this.topology.describeRemedy()}`;
     throw new StartError('KVORUM_NO_LEADER', message, cause && { cause });
   }
 
@@ -78,9 +81,11 @@ export class HostRequests<Member extends HostedMember> {
     return this.#cluster.memberClient(member.handle.port);
   }
 
-  /** Returns the default timeout of a request. It allows for a slow disk, and for a retry at another leader. */
+  /** Returns the default timeout of a request. It allows for slow disks and links, and for a retry at another leader. */
   timeoutOf({ handle }: Member): CallOptions {
-    return { timeoutMs: 2 * (this.#cluster.electionTimeoutMs + handle.diskFaults.delayMs) };
+    return {
+      timeoutMs: 2 * (this.#cluster.electionTimeoutMs + handle.diskFaults.delayMs) + this.topology.linkAllowanceMs,
+    };
   }
 
   /** Sends one request to `member`. */

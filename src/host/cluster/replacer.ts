@@ -108,7 +108,7 @@ export class Replacer {
     throw new StartError(
       'KVORUM_NO_LEADER',
       `cannot replace member ${name}: the other members have no quorum without it (${roles}); ` +
-        'first start, resume or replace them, and heal their network and disk faults',
+        'first heal their network and disk faults, and start, resume or replace any that do not run',
     );
   }
 

@@ -7,7 +7,7 @@
 
 import { ClosedError } from '../../client/client.js';
 import { poll } from '../../runtime/retry.js';
-import { Cell, Role } from '../../transport/control.js';
+import { Cell, Role, requestTimeoutMs } from '../../transport/control.js';
 import type { HostedCluster, HostedMember } from './hosted-cluster.js';
 
 /** Indexed by the value of Cell.role. */
@@ -17,6 +17,8 @@ export const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
 const POLL_MS = 5;
 /** From this loss rate on, a member may take many seconds to catch up. */
 const LOSSY_DROP_RATE = 0.3;
+/** A request at a follower, an election and a step of `advance` each take two round trips. A wait allows twice that. */
+const ROUND_TRIPS_PER_WAIT = 4;
 
 export class Topology<Member extends HostedMember> {
   readonly #cluster: HostedCluster<Member>;
@@ -28,7 +30,22 @@ export class Topology<Member extends HostedMember> {
 
   /** How long to wait for a leader, or for a member that is behind, unless the caller sets a timeout. */
   get timeoutMs(): number {
-    return Math.max(10_000, 4 * this.#cluster.electionTimeoutMs);
+    return Math.max(10_000, 4 * this.#cluster.electionTimeoutMs) + this.linkAllowanceMs;
+  }
+
+  /** The time that every wait adds for delayed links. A link that is too slow for any request counts as cut. */
+  get linkAllowanceMs(): number {
+    const { members } = this.#cluster.membership;
+    const limitMs = requestTimeoutMs(this.#cluster);
+    const roundTripsMs = members.flatMap(one => members.map(other => this.#roundTripMs(one, other)));
+    return ROUND_TRIPS_PER_WAIT * Math.max(0, ...roundTripsMs.filter(ms => ms < limitMs));
+  }
+
+  /** Returns the remedy for a cluster that does not respond. */
+  describeRemedy(): string {
+    return this.#cluster.membership.members.some(member => isActive(member) && this.#reachesQuorum(member))
+      ? 'a majority of its members runs and is connected, so end the faults of their links and disks, or raise electionTimeoutMs'
+      : 'start, resume or reconnect a majority of its members';
   }
 
   /** Returns the active member with the highest term among those that believe they lead. */
@@ -154,6 +171,10 @@ export class Topology<Member extends HostedMember> {
   #isFollowed(leader: Member): boolean {
     const { position } = leader.handle;
     return this.keepingUpWith(leader).every(({ handle }) => handle.cells.get(Cell.leaderPosition) === position);
+  }
+
+  #roundTripMs(one: Member, other: Member): number {
+    return this.#faultsBetween(one, other).reduce((sum, { maxDelayMs }) => sum + maxDelayMs, 0);
   }
 
   #faultsBetween(one: Member, other: Member) {

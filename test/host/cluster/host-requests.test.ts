@@ -17,7 +17,11 @@ const LEADER_TIMEOUT_MS = 10_000;
 /** Writes `ITEMS` to a cluster that serves one write at a time. Returns the acknowledged writes. */
 async function writeSlowly(isLost: (item: number) => boolean): Promise<number[]> {
   const { clock, advance } = createVirtualClock();
-  const topology = { timeoutMs: LEADER_TIMEOUT_MS, waitForLeader: async (_deadlineMs: number) => ({}) };
+  const topology = {
+    timeoutMs: LEADER_TIMEOUT_MS,
+    waitForLeader: async (_deadlineMs: number) => ({}),
+    describeRemedy: () => '',
+  };
   const requests = new HostRequests(topology as Topology<HostedMember>, { clock } as HostedCluster<HostedMember>);
   const acknowledged: number[] = [];
   let busyUntilMs = 0;

@@ -12,6 +12,7 @@ import { Scalar } from '../../../transport/metric-cells.js';
 import { checkOptionsArgument, invalidArgument, MEMBER, nullableRules } from '../../arguments.js';
 import { readRevision } from '../revision.js';
 import { SerialQueue } from '../serial-queue.js';
+import { toUnknownOutcome } from '../unknown-outcome.js';
 import { checkNotHealed, type Effects, type IncidentContext, type IncidentTarget } from './context.js';
 import { compactWatches, loseLeases, restoreBackup } from './losses.js';
 import { isolateMember, loseQuorum, restart, silenceConnections } from './outages.js';
@@ -66,6 +67,8 @@ export class Incidents {
         leader,
         healed,
         initialRevision: this.#initialRevision,
+      }).catch(error => {
+        throw toUnknownOutcome(error, `the incident ${name} may have happened only in part`, 'repeat it');
       });
       logger.info(`the incident ${name} ${effects.summary}`);
       return { name, ...NO_EFFECTS, ...effects };
