@@ -1,4 +1,5 @@
 /** Details and actions for the selected member or link. */
+
 import { useSignal } from '@preact/signals';
 import { findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
@@ -8,6 +9,7 @@ import { HealButton } from '../components/heal-button.js';
 import { formatCount, formatMs } from '../format/numbers.js';
 import { selected } from '../lab/store.js';
 import { pairLinks } from './layout.js';
+import { LINK_DELAYS_MS } from './link-delays.js';
 
 export function Inspector(state: ClusterState) {
   const { members, leader } = state;
@@ -132,7 +134,7 @@ function DiskActions({ name: member, disk }: MemberState) {
   );
 }
 
-const LINK_DELAYS = [50, 200, 1000].map(ms => [ms, formatMs(ms).replace('.0', '')] as const);
+const LINK_DELAYS = LINK_DELAYS_MS.map(ms => [ms, formatMs(ms).replace('.0', '')] as const);
 const DROP_RATES = [5, 20, 50].map(percent => [percent / 100, `${percent}%`] as const);
 
 function LinkInspector({
