@@ -44,7 +44,7 @@ export class Topology<Member extends HostedMember> {
   /** Returns the remedy for a cluster that does not respond. */
   describeRemedy(): string {
     return this.#cluster.membership.members.some(member => isActive(member) && this.#reachesQuorum(member))
-      ? 'a majority of its members runs and is connected, so end the faults of their links and disks, or raise electionTimeoutMs'
+      ? 'a majority runs and is connected, so heal the faults of its links and disks, or raise electionTimeoutMs'
       : 'start, resume or reconnect a majority of its members';
   }
 
