@@ -1,6 +1,7 @@
 /** The lab's operations while the leader's links have each delay that the console offers. */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
+import { EtcdError, GrpcCode } from '../../src/client/client.js';
 import { LINK_DELAYS_MS } from '../../src/console/cluster/link-delays.js';
 import { STABLE_ELECTIONS, startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
@@ -46,5 +47,16 @@ describe('slow links', { concurrency: true }, () => {
       assert.equal((await run('incident', { name: 'lose-leases' })).leases, 1);
       await (await cluster.fork()).close();
     });
+  }
+});
+
+test('a restore or an incident fails with the code outcome if a member does not catch up afterward', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1 });
+  await requestLab(lab.variable, '/lab/checkpoint', { post: {} });
+  const timeout = new EtcdError(GrpcCode.Unavailable, 'etcdserver: request timed out');
+  t.mock.method(cluster.host.requests, 'confirmApplied', () => Promise.reject(timeout));
+  for (const [action, post] of Object.entries({ restore: {}, incident: { name: 'lose-leases' } })) {
+    const { status, body } = await requestLab(lab.variable, `/lab/${action}`, { post });
+    assert.deepEqual([status, (body as { error: { code: string } }).error.code], [504, 'outcome']);
   }
 });
