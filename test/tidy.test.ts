@@ -69,7 +69,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/wire',
     'src/base',
   ],
-  'src/client': ['src/client', 'src/http2', 'src/wire', 'src/runtime', 'src/base'],
+  'src/client': ['src/client', 'src/snapshot/stream-revision.ts', 'src/http2', 'src/wire', 'src/runtime', 'src/base'],
   'src/key-file/format': ['src/key-file/format', 'src/base'],
   'src/key-file': ['src/key-file', 'src/client', 'src/wire', 'src/runtime/bounded-input.ts', 'src/base'],
   'src/snapshot/bbolt': ['src/snapshot/bbolt', 'src/base'],

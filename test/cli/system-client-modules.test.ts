@@ -12,6 +12,8 @@ import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 const SERVER_MODULE = /^src\/(host|member|transport|lab|guard|snapshot|tasks|cli\/start)\//;
 /** The modules with which a command finds the cluster, and names its flags in messages. */
 const SHARED_MODULE = /^src\/host\/(data\/(description-file|files|process-identity|running-record)|config\/spelling)\./;
+/** The modules with which the client reads the revision of a snapshot. */
+const CLIENT_MODULE = /^src\/snapshot\/(stream-revision|buckets|bbolt\/(format|tree))\./;
 
 const LIST_FILES = `process.on('exit', () => {
   require('node:fs').writeFileSync('files', Object.keys(require.cache).join('\\n'));
@@ -40,7 +42,7 @@ test('the client commands load no module of the server, however they find the cl
       .flatMap(file => readFileSync(file, 'utf8').match(/(?<=^\/\/ )src\/\S+\.ts$/gm) ?? []);
     assert.ok(modules.includes('src/cli/connect/server.ts'));
     assert.deepEqual(
-      modules.filter(path => SERVER_MODULE.test(path) && !SHARED_MODULE.test(path)),
+      modules.filter(path => SERVER_MODULE.test(path) && !SHARED_MODULE.test(path) && !CLIENT_MODULE.test(path)),
       [],
       args.join(' '),
     );

@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type ClusterOptions, connect, EtcdError } from 'kvorum';
+import { type Cluster, type ClusterOptions, connect, EtcdError, GrpcCode } from 'kvorum';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
+import { take } from '../client/targets.js';
+import { startBalancer } from '../support/balancer.js';
 import { followersOf, leaderOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
 import { runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
@@ -27,8 +29,42 @@ test('a snapshot of a partitioned member', { concurrency: true }, async t => {
   const stale = older.endpoint;
   const read = async (t: TestContext, options: ClusterOptions) =>
     (await (await startTestCluster(t, { members: 1, ...options })).client().get('k'))?.value;
+  /** Starts a balancer that sends the first `count` downloads to the partitioned member, and all else to the leader. */
+  const balance = (t: TestContext, count = Number.POSITIVE_INFINITY) => {
+    let downloads = 0;
+    return startBalancer(t, path => (path.endsWith('/Snapshot') && downloads++ < count ? stale : leader.endpoint));
+  };
 
   await Promise.all([
+    t.test('is rejected by every command if a load balancer sends only the read to a current member', async t => {
+      const [directory, out] = [temporaryDirectory(t), temporaryDirectory(t)];
+      const path = join(directory, 'backup.db');
+      const from = await balance(t);
+      const save = (...flags: string[]) => runSubcommand(snapshotCommand, 'save', path, ...flags);
+      await save(`--endpoints=${leader.endpoint}`);
+      await assert.rejects(save(`--endpoints=${from}`), INCOMPLETE);
+      assert.deepEqual([readdirSync(directory), await read(t, { fromSnapshot: path })], [['backup.db'], 'current']);
+      await assert.rejects(read(t, { from }), INCOMPLETE);
+      const flags = ['--hosts=a=127.0.0.1', `--out=${out}`, `--endpoints=${from}`];
+      await assert.rejects(runSubcommand(migrateCommand, ...flags), INCOMPLETE);
+      assert.deepEqual(readdirSync(out), []);
+      assert.match((await save(`--endpoints=${from}`, '--allow-stale')).error, WARNING);
+      assert.equal(await read(t, { fromSnapshot: path }), 'older');
+    }),
+
+    t.test('is replaced by the next download if a load balancer sends that to a current member', async t => {
+      const path = join(temporaryDirectory(t), 'backup.db');
+      const { error } = await runSubcommand(snapshotCommand, 'save', path, `--endpoints=${await balance(t, 2)}`);
+      assert.doesNotMatch(error, WARNING);
+      assert.equal(await read(t, { fromSnapshot: path }), 'current');
+      assert.equal(await read(t, { from: await balance(t, 1) }), 'current');
+    }),
+
+    t.test('is rejected by a client whose read has reached another member', async t => {
+      using client = connect({ endpoints: await balance(t) });
+      await assert.rejects(take(client.snapshot(), Number.POSITIVE_INFINITY), { code: GrpcCode.Unavailable });
+    }),
+
     t.test('replaces a backup only with snapshot save --allow-stale', async t => {
       const directory = temporaryDirectory(t);
       const path = join(directory, 'backup.db');
@@ -78,4 +114,24 @@ test('a snapshot of a partitioned member', { concurrency: true }, async t => {
       assert.ok(length > 0);
     }),
   ]);
+});
+
+test('a current snapshot is accepted after a compaction, a restore and a bump of the revision', async t => {
+  const directory = temporaryDirectory(t);
+  const path = join(directory, 'backup.db');
+  const save = ({ endpoints }: Cluster) => runSubcommand(snapshotCommand, 'save', path, `--endpoints=${endpoints[0]}`);
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  await save(cluster);
+  await client.put('k', 'v');
+  await client.compact((await client.delete('k')).revision, { physical: true });
+  await save(cluster);
+  const checkpoint = await cluster.checkpoint();
+  await client.put('later', 'v');
+  await checkpoint.restore();
+  await save(cluster);
+  const dataDir = join(directory, 'restored');
+  const flags = [`--data-dir=${dataDir}`, '--members=1', '--bump-revision=1000', '--mark-compacted'];
+  await runSubcommand(snapshotCommand, 'restore', path, ...flags);
+  await save(await startTestCluster(t, { members: 1, dataDir }));
 });

@@ -4,6 +4,7 @@
  */
 
 import { invalidOption, StartError } from '../../base/start-error.js';
+import type { SnapshotChunk } from '../../client/admin/snapshot.js';
 import { EtcdClient, EtcdError } from '../../client/client.js';
 import type { ConnectOptions } from '../../client/connect.js';
 import { checkReadable, listStores, peekDescription } from '../../host/data/description.js';
@@ -85,7 +86,7 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   const timeoutMs = values['command-timeout'];
   using source = await openSource(path, { ...server, ...(timeoutMs && { timeoutMs }) });
   // The other directories may have writes that the running member lacks.
-  const prefersFiles = source.staleReason !== undefined && hasFiles && dataDirs.length > 1;
+  const prefersFiles = !source.hasQuorum && hasFiles && dataDirs.length > 1;
   if (prefersFiles && (await saveFromFiles(dataDirs, output))) return 0;
   const version = await download(source, output);
   print.out(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
@@ -143,29 +144,29 @@ export async function saveSnapshot(server: ConnectOptions, output: Output): Prom
   await download(source, output);
 }
 
-/** A member to download from, and the timeout of the download. */
-type Source = SnapshotSource & { readonly timeoutMs: number | undefined };
-
-async function openSource(path: string, server: ConnectOptions): Promise<Source> {
+async function openSource(path: string, server: ConnectOptions): Promise<SnapshotSource> {
   try {
-    const source = await openSnapshotSource(server, options => new EtcdClient(new ReportingChannel(options)));
-    return { ...source, timeoutMs: server.timeoutMs };
+    return await openSnapshotSource(server, options => new EtcdClient(new ReportingChannel(options)));
   } catch (error) {
     throw explainFailure(path, error);
   }
 }
 
 /** Saves the snapshot like `saveSnapshot`, and returns its storage version. */
-async function download(source: Source, output: Output): Promise<string> {
-  const { staleReason, timeoutMs } = source;
-  const { path, print, check } = output;
-  checkStale(staleReason, QUORUM_REMEDY, output);
+function download(source: SnapshotSource, output: Output): Promise<string> {
+  return source.download({
+    save: chunks => writeChunks(chunks, output),
+    onStale: reason => checkStale(reason, QUORUM_REMEDY, output),
+  });
+}
+
+async function writeChunks(chunks: AsyncIterable<SnapshotChunk>, { path, print, check }: Output): Promise<string> {
   const file = newFile(path);
   try {
     let version = '';
     let position = 0;
     const report = trackBytes('saving the snapshot', print);
-    for await (const chunk of source.download(timeoutMs === undefined ? {} : { timeoutMs })) {
+    for await (const chunk of chunks) {
       file.write(chunk.bytes, position);
       position += chunk.bytes.length;
       version = chunk.version;

@@ -1,11 +1,12 @@
 /** Downloads the snapshot of a running server, kvorum or etcd, for a new cluster. */
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, openSync, rmSync, writeSync } from 'node:fs';
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
+import type { SnapshotChunk } from '../../client/admin/snapshot.js';
 import { EtcdError } from '../../client/client.js';
 import { type ConnectOptions, connect } from '../../client/connect.js';
 import { nameOf } from '../config/option-names.js';
-import { describeStale, openSnapshotSource, type SnapshotSource } from './snapshot-source.js';
+import { describeStale, openSnapshotSource } from './snapshot-source.js';
 
 /**
  * Writes the snapshot of `server` to a new file. Rejects with StartError if the server does not provide it, or, unless
@@ -20,13 +21,13 @@ export async function downloadSnapshot(
   const problem = `cannot start from ${[options.endpoints].flat().join(',')}`;
   try {
     using source = await openSnapshotSource(options, connect);
-    const stale = source.staleReason && describeStale(source.staleReason);
-    if (stale && !allowStale) {
+    const onStale = (reason: string): void => {
+      const stale = describeStale(reason);
       const remedy = `use a voter that has a quorum, or accept the loss with ${nameOf('allowStale')}`;
-      throw new StartError('KVORUM_SNAPSHOT_INCOMPLETE', `${problem}: ${stale}; ${remedy}`);
-    }
-    await download(source, file);
-    if (stale) logger.warn(stale);
+      if (!allowStale) throw new StartError('KVORUM_SNAPSHOT_INCOMPLETE', `${problem}: ${stale}; ${remedy}`);
+      logger.warn(stale);
+    };
+    await source.download({ save: chunks => writeChunks(chunks, file), onStale });
   } catch (error) {
     // A TypeError means that the endpoints are invalid.
     if (!(error instanceof EtcdError || error instanceof TypeError)) throw error;
@@ -34,10 +35,12 @@ export async function downloadSnapshot(
   }
 }
 
-async function download(source: SnapshotSource, file: string): Promise<void> {
+async function writeChunks(chunks: AsyncIterable<SnapshotChunk>, file: string): Promise<void> {
+  // An earlier download may have been abandoned.
+  rmSync(file, { force: true });
   const descriptor = openSync(file, 'wx', 0o600);
   try {
-    for await (const { bytes } of source.download()) {
+    for await (const { bytes } of chunks) {
       for (let done = 0; done < bytes.length; ) done += writeSync(descriptor, bytes, done);
     }
   } finally {

@@ -1,22 +1,35 @@
-/** Chooses the member of a running cluster from which a snapshot is downloaded. */
-import { confirmState, type SnapshotChunk } from '../../client/admin/snapshot.js';
+/** Chooses the member of a running cluster from which a snapshot is downloaded, and repeats a stale download. */
+import { confirmRevision, type SnapshotChunk, streamSnapshot } from '../../client/admin/snapshot.js';
 import { type CallOptions, type EtcdClient, EtcdError, GrpcCode } from '../../client/client.js';
 import { type ConnectOptions, endpointsOf } from '../../client/connect-options.js';
 
 /** Long enough for an election. */
 const QUORUM_TIMEOUT_MS = 5_000;
+/** Behind a load balancer, the next download may reach another member, or one that has caught up. */
+const DOWNLOADS_MAX = 3;
 /** The download would fail for the same reason. */
 const ACCESS_CODES: readonly number[] = [GrpcCode.PermissionDenied, GrpcCode.Unauthenticated, GrpcCode.InvalidArgument];
 
 export interface SnapshotSource extends Disposable {
-  /** Why the snapshot may lack acknowledged writes; undefined if it cannot. */
-  readonly staleReason: string | undefined;
-  download(options?: CallOptions): AsyncIterable<SnapshotChunk>;
+  /** Whether the endpoint has served a linearizable read. */
+  readonly hasQuorum: boolean;
+  download<Result>(receiver: Receiver<Result>): Promise<Result>;
 }
+
+interface Receiver<Result> {
+  /** Stores the chunks. If their iteration fails, it must rethrow the error, and may be called again. */
+  save(chunks: AsyncIterable<SnapshotChunk>): Promise<Result>;
+  /** Called if the snapshot may lack acknowledged writes, before it is complete. Throws to reject it. */
+  onStale(reason: string): void;
+}
+
+/** Ends a download that is repeated. */
+class StaleDownload extends Error {}
 
 /** A member that responds. */
 interface Candidate {
   readonly client: EtcdClient;
+  /** The revision of the linearizable read, or with `staleReason` the member's own. */
   readonly revision: number;
   readonly staleReason: string | undefined;
 }
@@ -32,19 +45,40 @@ export async function openSnapshotSource(
   // Validates the options as a whole, before any client needs to be closed.
   connect(server).close();
   const endpoints = endpointsOf(server);
-  // A client with several endpoints could fail over between the read and the download.
   const clients = endpoints.map(endpoint => connect({ ...server, endpoints: [endpoint] }));
   const candidates = clients.map((each, at) => inspect(each, endpoints[at] as string, server));
-  const { client, staleReason } = await choose(candidates).catch(error => {
+  const chosen = await choose(candidates).catch(error => {
     for (const each of clients) each.close();
     throw error;
   });
-  for (const other of clients) if (other !== client) other.close();
+  for (const other of clients) if (other !== chosen.client) other.close();
+  const { timeoutMs } = server;
   return {
-    staleReason,
-    download: options => client.snapshot({ ...options, allowStale: true }),
-    [Symbol.dispose]: () => client.close(),
+    hasQuorum: chosen.staleReason === undefined,
+    download: receiver => download(chosen, timeoutMs === undefined ? {} : { timeoutMs }, receiver),
+    [Symbol.dispose]: () => chosen.client.close(),
   };
+}
+
+async function download<Result>(
+  { client, revision, staleReason }: Candidate,
+  limits: CallOptions,
+  { save, onStale }: Receiver<Result>,
+): Promise<Result> {
+  if (staleReason !== undefined) {
+    onStale(staleReason);
+    return await save(client.snapshot({ ...limits, allowStale: true }));
+  }
+  const abandon = (): never => {
+    throw new StaleDownload();
+  };
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await save(streamSnapshot(client.channel, limits, revision, attempt < DOWNLOADS_MAX ? abandon : onStale));
+    } catch (error) {
+      if (!(error instanceof StaleDownload)) throw error;
+    }
+  }
 }
 
 /** Returns the warning for a snapshot that is used although it may be stale. */
@@ -58,8 +92,11 @@ async function inspect(client: EtcdClient, endpoint: string, server: ConnectOpti
   // A status needs no quorum, so its failure means that the member cannot be used at all.
   const { revision } = await client.status(within(connectTimeoutMs + QUORUM_TIMEOUT_MS));
   try {
-    await confirmState(client.channel, within(QUORUM_TIMEOUT_MS));
-    return { client, revision, staleReason: undefined };
+    return {
+      client,
+      revision: await confirmRevision(client.channel, within(QUORUM_TIMEOUT_MS)),
+      staleReason: undefined,
+    };
   } catch (error) {
     if (!(error instanceof EtcdError) || ACCESS_CODES.includes(error.code)) throw error;
     return { client, revision, staleReason: `a linearizable read at ${endpoint} has failed (${error.message})` };

@@ -142,7 +142,8 @@ export function readMetas(source: ByteSource): Metas {
   return { current: validateMeta(second.txid > first.txid ? second : first, source), otherProblem };
 }
 
-function readMetaAt(source: ByteSource, offset: number, id: number): Meta | string {
+/** Returns the meta page `id` at `offset`, or its problem. It is not compared with the length of the file. */
+export function readMetaAt(source: ByteSource, offset: number, id: number): Meta | string {
   if (offset + PAGE_HEADER_BYTES + META_BYTES > source.length) return `page ${id}: the file ends before it`;
   const bytes = source.read(offset, PAGE_HEADER_BYTES + META_BYTES);
   const view = viewOf(bytes);
