@@ -14,7 +14,7 @@ COPY --chmod=755 image/etcd /usr/local/bin/etcd
 # etcd's image runs as root, so its users name any data directory. These are the usual ones.
 RUN ln -s /opt/kvorum/dist/lib/src/cli/main.js /usr/local/bin/kvorum \
   && ln -s /opt/kvorum/dist/lib/src/cli/kvorum-etcd.js /usr/local/bin/kvorum-etcd \
-  && install -d -m 700 -o 1000 -g 1000 /data /data.etcd /etcd-data /var/lib/etcd
+  && install -d -m 700 -o 1000 -g 1000 /data /data.etcd /etcd-data /var/lib/etcd /var/lib/etcd/default.etcd
 USER 1000:1000
 WORKDIR /data
 VOLUME /data

@@ -19,15 +19,18 @@ const NEEDS_SHELL = needsPosix('runs sh');
  */
 function createContainer(t: TestContext, mounts: readonly string[] = [], folders: readonly string[] = []) {
   const root = realpathSync(temporaryDirectory(t));
-  for (const folder of ['/data', '/var/lib/etcd', '/proc/self', ...folders])
+  for (const folder of ['/data', '/var/lib/etcd/default.etcd', '/proc/self', ...folders])
     mkdirSync(root + folder, { recursive: true });
+  // A file keeps `rmdir` from removing the folder, as a mount does.
+  for (const folder of folders) writeFileSync(join(root, folder, 'file'), '');
   const mountLines = ['/', '/data', ...mounts].map(path => `2 1 8:1 /var/lib/etcd ${path} rw - ext4 /dev/sda1 rw\n`);
   writeFileSync(join(root, 'proc/self/mountinfo'), mountLines.join(''));
   writeFileSync(join(root, 'kvorum-etcd'), '#!/bin/sh\nenv | grep ^ETCD_ | sort\necho "$@"\npwd\n', { mode: 0o755 });
   const script = readFileSync(join(packageRoot, 'image', 'etcd'), 'utf8');
   writeFileSync(
     join(root, 'etcd'),
-    script.replaceAll(/\/data\b|\/var\/lib\/etcd|\/proc\//g, path => root + path),
+    // Mount points stay as they are.
+    script.replaceAll(/\/data\b|(?<!-e '|-F ")\/var\/lib\/etcd|\/proc\//g, path => root + path),
   );
   return async (variables: NodeJS.ProcessEnv, ...args: string[]): Promise<string[]> => {
     const env = { ...variables, PATH: `${root}:${process.env.PATH}` };
@@ -83,4 +86,18 @@ test("etcd's default directory on the volume is not hidden by a new cluster", NE
   for (const lines of [await run({ ETCD_NAME: 'a' }), await run({}, '--name', 'a', '-v'), await run({}, '-name=a')]) {
     assert.equal(findDirectories(lines)[0], '/var/lib/etcd/a.etcd');
   }
+});
+
+test("a volume at etcd's default directory gets the data, unless /data has some", NEEDS_SHELL, async t => {
+  const [usual, named] = ['/var/lib/etcd/default.etcd', '/var/lib/etcd/a.etcd'];
+  const run = createContainer(t, [usual], [usual]);
+  assert.deepEqual(findDirectories(await run({})), [usual, '/var/lib/etcd']);
+  assert.deepEqual(findDirectories(await run({}, '--config-file=/etcd.yml')), [undefined, '/var/lib/etcd']);
+  // /var/lib/etcd is on no volume here.
+  assert.equal(findDirectories(await run({}, '--name=a'))[0], '/data/etcd');
+  assert.equal(findDirectories(await createContainer(t, [named], [named])({}, '--name=a'))[0], named);
+  assert.deepEqual(findDirectories(await createContainer(t, [usual], [usual, '/data/etcd'])({})), [
+    '/data/etcd',
+    '/data',
+  ]);
 });

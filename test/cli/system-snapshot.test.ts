@@ -136,3 +136,13 @@ test('get --snapshot decodes objects, and reports an unusable file or flag in on
   assert.equal((await get('pod', '--snapshot=')).code, ExitCode.BadArguments);
   assert.equal((await get('pod', '--snapshot')).code, ExitCode.Error);
 });
+
+test("snapshot restore accepts a volume with the image's default.etcd only while that is empty", async t => {
+  const [path, empty, used] = [join(temporaryDirectory(t), 'a.db'), temporaryDirectory(t), temporaryDirectory(t)];
+  await (await startTestCluster(t, { members: 1 })).snapshot(path);
+  mkdirSync(join(empty, 'default.etcd'));
+  mkdirSync(join(used, 'default.etcd', 'member'), { recursive: true });
+  const restore = (dataDir: string) => runSubcommand(snapshotCommand, 'restore', path, `--data-dir=${dataDir}`);
+  assert.equal((await restore(empty)).code, 0);
+  await assert.rejects(restore(used), { code: 'KVORUM_DATA_DIR_MISMATCH' });
+});

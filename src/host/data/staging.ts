@@ -28,6 +28,8 @@ import { isStagingName, newStagingName, removeUnfinishedRestores, storeFolders }
 
 /** The file that marks a `DIR.restoring` as kvorum's. */
 const MARKER_FILE = '.kvorum-restoring';
+/** A new volume at /var/lib/etcd gets this empty directory from the container image. */
+const IMAGE_MOUNT_POINT = 'default.etcd';
 
 type Description = Omit<ClusterDescription, 'formatVersion'>;
 
@@ -165,6 +167,7 @@ function checkEmpty(dataDir: string, isLocked = false): void {
   const holdsNoData = (name: string): boolean =>
     [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER].includes(name) ||
     DirectoryLock.isLock(name) ||
+    (name === IMAGE_MOUNT_POINT && isEmptyDirectory(join(dataDir, name))) ||
     // A kill can leave the temporary file of a replacement.
     [RECORD_FILE, ...SAVED_FILE_NAMES].includes(name.replace(/\.new$/, ''));
   if (names?.every(holdsNoData)) return;
@@ -172,4 +175,12 @@ function checkEmpty(dataDir: string, isLocked = false): void {
     'KVORUM_DATA_DIR_MISMATCH',
     `data-dir "${dataDir}" not empty or could not be read; restore into a new or empty directory`,
   );
+}
+
+function isEmptyDirectory(path: string): boolean {
+  try {
+    return readdirSync(path).length === 0;
+  } catch {
+    return false;
+  }
 }
