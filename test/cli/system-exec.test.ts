@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect } from 'kvorum';
 import { requestLab } from '../lab/lab-request.js';
-import { runKvorum, startKvorum } from '../support/command.js';
+import { startTestCluster } from '../support/cluster.js';
+import { KVORUM, runKvorum, startKvorum } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
@@ -96,4 +97,25 @@ test('exec takes a data directory only from the flag, and not with --chaos', asy
   assert.deepEqual(await exec(), [0, false, false]);
   assert.deepEqual(await exec('--data-dir', ofFlag, '--chaos'), [1, false, false]);
   assert.deepEqual(await exec('--data-dir', ofFlag), [0, false, true]);
+});
+
+test('under exec, no command without a flag uses the cluster of the folder or of an outer exec', async t => {
+  const cwd = temporaryDirectory(t);
+  const dataDir = join(cwd, 'kvorum.data');
+  const development = await startTestCluster(t, { members: 1, dataDir, lab: true });
+  assert.equal((await runKvorum(['lab', 'checkpoint'], { cwd })).code, 0);
+  const { revision } = await development.client().put('notes', 'important');
+  // Without the endpoints, as after `env -u`, every command looks for a data directory.
+  const script = `
+    const env = { ...process.env, ETCDCTL_ENDPOINTS: '' };
+    const run = args => require('node:child_process').spawnSync(process.execPath, [process.argv[1], ...args], { env });
+    const commands = ['lab reset', 'console', 'stop', 'del notes', 'lab state --data-dir kvorum.data'];
+    console.log(JSON.stringify([...commands.map(line => run(line.split(' ')).status), env.ETCDCTL_DISCOVERY_SRV]));`;
+  const exec = ['exec', '--members=1', ...NO_ELECTIONS_FLAGS];
+  const { stdout, stderr } = await runKvorum(
+    [...exec, '--lab', '--', process.execPath, KVORUM, ...exec, '--', process.execPath, '-e', script, KVORUM],
+    { cwd, env: { ETCD_DATA_DIR: dataDir, ETCDCTL_DISCOVERY_SRV: 'production.invalid' } },
+  );
+  assert.equal(stdout, '[1,1,1,0,0,null]\n', stderr);
+  assert.equal((await development.client().get('notes'))?.modRevision, revision);
 });

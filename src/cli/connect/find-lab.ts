@@ -4,8 +4,8 @@ import { type LabAddress, parseLabUrl } from './lab-client.js';
 import { requireRunningCluster } from './running-cluster.js';
 
 /**
- * Returns the lab that `dataDir`, KVORUM_LAB or the folder selects, in that order. Rejects with StartError, whose
- * message names `addressSetting` as the way to choose another lab.
+ * Returns the lab that `dataDir`, KVORUM_LAB or the default directory selects, in that order. Rejects with StartError,
+ * whose message names `addressSetting` as the way to choose another lab.
  */
 export async function findLab(dataDir: string | undefined, addressSetting: string): Promise<LabAddress> {
   const variable = readVariable(process.env, 'KVORUM_LAB');

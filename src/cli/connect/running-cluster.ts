@@ -4,6 +4,8 @@
  *     1. --endpoints or --data-dir, which must agree     2. ETCDCTL_ENDPOINTS
  *     3. the cluster in ETCD_DATA_DIR or ./kvorum.data, if that directory has one     4. the default endpoints
  *
+ * Under `exec` and `drill`, their cluster takes the place of 3 and 4.
+ *
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
 
@@ -78,9 +80,14 @@ interface TargetOptions {
   readonly waitMs?: number;
 }
 
-/** Returns the data directory that `kvorum start` uses without --data-dir. */
+/** Returns the data directory of the `exec` or `drill` under which this process runs. */
+export function findExecDataDir(environment: NodeJS.ProcessEnv = process.env): string | undefined {
+  return readVariable(environment, 'KVORUM_EXEC_DATA_DIR');
+}
+
+/** Returns the data directory of a command without --data-dir: that of `exec`, or else that of `kvorum start`. */
 export function defaultDataDir(environment: NodeJS.ProcessEnv = process.env): string {
-  return readVariable(environment, 'ETCD_DATA_DIR') ?? DEFAULT_DATA_DIR;
+  return findExecDataDir(environment) ?? readVariable(environment, 'ETCD_DATA_DIR') ?? DEFAULT_DATA_DIR;
 }
 
 /** Returns the cluster that runs in `dataDir`, or undefined. Rejects with StartError if its record is not readable. */
@@ -117,9 +124,10 @@ export async function requireRunningCluster(
   const options = { delayMs: POLL_INTERVAL_MS, timeoutMs: waitMs };
   const awake = await reportWait(`a running cluster in ${dataDir}`, poll(realClock, findAwake, options));
   if (awake !== undefined) return awake;
+  const isOfStart = dataDir === defaultDataDir() && findExecDataDir() === undefined;
   const message =
     cluster === undefined
-      ? await (await loadInspection()).describeMissingCluster(dataDir, dataDir === defaultDataDir(), addressFlag)
+      ? await (await loadInspection()).describeMissingCluster(dataDir, isOfStart, addressFlag)
       : `the process of the cluster in ${dataDir} is stopped; resume it with fg or kill -CONT ${cluster.pid}`;
   throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
 }
@@ -130,7 +138,8 @@ export async function selectDataDir(
   environment: NodeJS.ProcessEnv,
 ): Promise<string | undefined> {
   if (hasEndpoints(given, environment)) return undefined;
-  if (given['data-dir'] !== undefined) return given['data-dir'];
+  const named = given['data-dir'] ?? findExecDataDir(environment);
+  if (named !== undefined) return named;
   const dataDir = defaultDataDir(environment);
   // The two usual cases need no inspection: the directory of a whole cluster, and no directory.
   const file = readDescriptionFile(dataDir);

@@ -100,6 +100,8 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
     Cluster.start(resolveOptions(settings), { startedBy: 'kvorum exec' }),
   );
   await using _closedFirst = controlPlane;
+  // An ephemeral cluster has no record yet.
+  await cluster.host.recorder.open();
   // Under chaos, the API server's connections drop like the command's.
   const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
   const kubernetes =

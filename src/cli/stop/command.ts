@@ -21,7 +21,7 @@ import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { type AnnouncedServer, listAnnouncedServers } from '../connect/announcement.js';
 import { listNearbyClusters } from '../connect/nearby-clusters.js';
-import { defaultDataDir, findRecord } from '../connect/running-cluster.js';
+import { defaultDataDir, findExecDataDir, findRecord } from '../connect/running-cluster.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { escapeLine } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
@@ -64,6 +64,10 @@ export async function stopCommand(args: readonly string[], print: Printer): Prom
     );
   if (values.ephemeral && values['data-dir'] !== undefined) {
     throw invalidOption('--ephemeral and --data-dir are mutually exclusive; remove one of them');
+  }
+  // `exec` would forward the signal to the script that runs this command.
+  if (!values.ephemeral && values['data-dir'] === undefined && findExecDataDir() !== undefined) {
+    throw invalidOption('the cluster of kvorum exec ends with its command; to stop another one, add --data-dir DIR');
   }
   const dataDir = values.ephemeral ? undefined : (values['data-dir'] ?? defaultDataDir());
   if (dataDir === '') throw invalidOption('--data-dir must not be empty');
