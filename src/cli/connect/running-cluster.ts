@@ -55,7 +55,7 @@ export type ConnectionValues = SomeFlagValues<typeof connectionFlags>;
 
 /** A cluster that runs on this machine. Call {@link findRunningCluster} again to see later changes. */
 export interface RunningCluster
-  extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls' | 'crlFiles'> {
+  extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls' | 'restrictions'> {
   /** An absolute path. */
   readonly dataDir: string;
 }
@@ -94,10 +94,10 @@ export function defaultDataDir(environment: NodeJS.ProcessEnv = process.env): st
 export async function findRunningCluster(dataDir = defaultDataDir()): Promise<RunningCluster | undefined> {
   const record = await findRecord(dataDir);
   if (record === undefined || record.members.length === 0) return undefined;
-  const { pid, clusterId, members, labUrl, tls, crlFiles } = record;
+  const { pid, clusterId, members, labUrl, tls, restrictions } = record;
   // A member may listen on another address of this machine than a loopback address.
   for (const url of members.flatMap(({ clientUrls }) => clientUrls)) bypassProxy(url);
-  return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls, crlFiles };
+  return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls, restrictions };
 }
 
 /** Returns the record of the cluster that starts or runs in `dataDir`. Rejects like {@link findRunningCluster}. */

@@ -4,7 +4,7 @@
  */
 
 import { invalidOption } from '../../base/start-error.js';
-import type { PeerTlsOptions } from '../../host/peers/port/types.js';
+import type { PeerTlsOptions } from '../../host/config/peer-tls-options.js';
 import { findFlag, isEtcd2Flag } from '../args/etcd-flags.js';
 import type { FlagTexts } from '../args/parse.js';
 import { isTrue } from '../args/values.js';

@@ -11,7 +11,7 @@ import { stringify } from 'yaml';
 import { posixQuote } from '../../base/escape.js';
 import type { OutputFile } from '../../host/output/files.js';
 import { clientUrls, liveCommand, type SourceAccess, statusCommand } from './commands.js';
-import { type CertificateFiles, etcdFlags, type Plan, type PlannedMember } from './plan.js';
+import { etcdFlags, listHostFiles, type Plan, type PlannedMember } from './plan.js';
 
 export const SNAPSHOT_NAME = 'snapshot.db';
 
@@ -96,7 +96,7 @@ WantedBy=multi-user.target
 
 function staticPod(plan: Plan, member: PlannedMember, image: string): string {
   const { metricsPort } = plan;
-  const certificates = new Set([plan.clientTls, plan.peerTls].flatMap(certificateDirectories));
+  const certificates = new Set(listHostFiles(plan).map(path => dirname(path)));
   const folders = [
     { name: 'data', path: member.dataDir, isReadOnly: false },
     ...[...certificates].map((path, at) => ({ name: `certificates-${at + 1}`, path, isReadOnly: true })),
@@ -136,10 +136,6 @@ function staticPod(plan: Plan, member: PlannedMember, image: string): string {
     { lineWidth: 0 },
   );
   return `# Install this file as ${INSTALLED_NAME}.yaml: kubeadm has its own etcd.yaml.\n${manifest}`;
-}
-
-function certificateDirectories(tls: CertificateFiles | undefined): string[] {
-  return [tls?.cert, tls?.key, tls?.ca, tls?.crl].filter(path => path !== undefined).map(path => dirname(path));
 }
 
 function readme(plan: Plan, { source, revision }: Origin): string {
@@ -198,12 +194,12 @@ ${accessNotes(plan, source)}
    still writes, or if their users or roles differ. When it has exited with code 0, start the clients with the endpoints
    \`${clientUrls(plan)}\`.
 
-A snapshot contains no configuration. Set the quota, compaction, request limits and auth token type as flags in
-\`etcd.service\` or \`etcd.yaml\`. Alarms come with the snapshot, so check \`etcdctl alarm list\`.
+A snapshot contains no configuration. Review the flags in \`etcd.service\` or \`etcd.yaml\`, and add those that you need,
+such as compaction. Alarms come with the snapshot, so check \`etcdctl alarm list\`.
 `;
 }
 
-function accessNotes({ clientTls }: Plan, { username }: SourceAccess): string {
+function accessNotes({ clientTls, restrictions }: Plan, { username }: SourceAccess): string {
   const notes: string[] = [];
   if (username !== undefined) notes.push('The command prompts for the password, or reads it from `ETCDCTL_PASSWORD`.');
   if (clientTls?.ca !== undefined) {
@@ -211,14 +207,15 @@ function accessNotes({ clientTls }: Plan, { username }: SourceAccess): string {
   } else if (clientTls !== undefined) {
     notes.push('If another CA signed the new certificates, add `--to-cacert FILE`, and `--to-user` if auth is on.');
   }
+  if ('client-cert-allowed-hostname' in restrictions) {
+    notes.push('Here and in step 5, use a certificate for a name in `--client-cert-allowed-hostname`.');
+  }
   return notes.map(note => `\n   ${note}\n`).join('');
 }
 
-function certificateStep({ clientTls, peerTls }: Plan): string {
-  const files = [clientTls, peerTls]
-    .flatMap(tls => [tls?.cert, tls?.key, tls?.ca, tls?.crl])
-    .filter(path => path !== undefined);
+function certificateStep(plan: Plan): string {
+  const files = listHostFiles(plan);
   if (files.length === 0) return '';
-  const named = [...new Set(files)].map(path => `\`${path}\``).join(', ');
+  const named = files.map(path => `\`${path}\``).join(', ');
   return `\n   Install the certificates, readable by the user etcd: ${named}.`;
 }

@@ -5,6 +5,7 @@
  * rejected here.
  */
 import { invalidOption } from '../../base/start-error.js';
+import type { Restrictions } from '../../host/config/restrictions.js';
 
 export interface PlannedMember {
   readonly name: string;
@@ -23,8 +24,6 @@ export interface CertificateFiles {
   readonly cert: string;
   readonly key: string;
   readonly ca?: string | undefined;
-  /** The certificate revocation list. */
-  readonly crl?: string | undefined;
   /** Whether every client must present a certificate signed by `ca`. */
   readonly clientAuth: boolean;
 }
@@ -38,6 +37,7 @@ export interface Plan {
   /** The certificates for clients. Undefined means no TLS, as for `peerTls`. */
   readonly clientTls: CertificateFiles | undefined;
   readonly peerTls: CertificateFiles | undefined;
+  readonly restrictions: Restrictions;
 }
 
 interface PlanSettings {
@@ -52,7 +52,7 @@ interface PlanSettings {
   readonly peerTls: CertificateFiles | undefined;
 }
 
-/** Builds the plan. Throws StartError for invalid settings. */
+/** Builds a plan without restrictions. Throws StartError for invalid settings. */
 export function createPlan(settings: PlanSettings): Plan {
   const { token, dataDir, clientPort, peerPort, clientTls, peerTls } = settings;
   if (!/^[\w.-]+$/.test(token)) {
@@ -75,7 +75,7 @@ export function createPlan(settings: PlanSettings): Plan {
   });
   const initialCluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
   const metricsPort = Math.max(clientPort, peerPort) + 1;
-  return { members, initialCluster, token, metricsPort, clientTls, peerTls };
+  return { members, initialCluster, token, metricsPort, clientTls, peerTls, restrictions: {} };
 }
 
 /** Returns the `etcd` flags of a member, for both the systemd unit and the static pod. */
@@ -94,7 +94,23 @@ export function etcdFlags(plan: Plan, member: PlannedMember): string[] {
     '--initial-cluster-state=existing',
     ...tlsFlags('', 'client-cert-auth', clientTls),
     ...tlsFlags('peer-', 'peer-client-cert-auth', peerTls),
+    ...Object.entries(plan.restrictions).map(([name, value]) => `--${name}=${value}`),
   ];
+}
+
+/** Returns the files that etcd reads on each host. */
+export function listHostFiles({ clientTls, peerTls, restrictions }: Plan): string[] {
+  const certificates = [clientTls, peerTls].flatMap(tls => [tls?.cert, tls?.key, tls?.ca]);
+  const paths = [...certificates, ...listRestrictionFiles(restrictions).map(([, path]) => path)];
+  return [...new Set(paths.filter(path => path !== undefined))];
+}
+
+/** Returns the revocation lists and the keys of tokens, each with its flag. */
+export function listRestrictionFiles(restrictions: Restrictions): [flag: string, path: string][] {
+  return Object.entries(restrictions).flatMap(([flag, value]) => {
+    const paths = flag.endsWith('-file') ? [value] : (value.match(/(?<=,(?:pub|priv)-key=)[^,]*/g) ?? []);
+    return paths.map((path): [string, string] => [flag, path]);
+  });
 }
 
 function tlsFlags(prefix: string, clientAuthFlag: string, tls: CertificateFiles | undefined): string[] {
@@ -103,7 +119,6 @@ function tlsFlags(prefix: string, clientAuthFlag: string, tls: CertificateFiles 
     `--${prefix}cert-file=${tls.cert}`,
     `--${prefix}key-file=${tls.key}`,
     ...(tls.ca === undefined ? [] : [`--${prefix}trusted-ca-file=${tls.ca}`]),
-    ...(tls.crl === undefined ? [] : [`--${prefix || 'client-'}crl-file=${tls.crl}`]),
     ...(tls.clientAuth ? [`--${clientAuthFlag}`] : []),
   ];
 }

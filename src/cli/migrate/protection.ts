@@ -2,9 +2,9 @@
 import { formatList } from '../../base/prose.js';
 import { invalidOption } from '../../base/start-error.js';
 import { parseAddress } from '../../client/grpc/address.js';
+import type { Restrictions } from '../../host/config/restrictions.js';
 import { probeEndpoint } from '../connect/probe.js';
-import { findRunningCluster } from '../connect/running-cluster.js';
-import { isSameEndpoint, type Server } from '../connect/server.js';
+import type { Server } from '../connect/server.js';
 import type { Plan } from './plan.js';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -29,20 +29,19 @@ export async function checkProtection({ clientTls, peerTls }: Plan, source: Serv
   );
 }
 
-/** Throws StartError if the source has revocation lists. Call it if the user has named none for the new cluster. */
-export function checkRevocations({ clientTls, peerTls }: Plan, crlFiles: readonly string[]): void {
-  if (crlFiles.length === 0 || (clientTls?.ca ?? peerTls?.ca) === undefined) return;
+/** Like {@link checkProtection}, for a source whose members use TLS between their processes. */
+export function checkPeerProtection({ peerTls }: Plan, source: Restrictions): void {
+  const needsCa = 'peer-trusted-ca-file' in source || 'peer-client-cert-auth' in source;
+  const needsTls = 'peer-cert-file' in source || 'peer-auto-tls' in source;
+  const missing = [
+    ...(needsTls && peerTls === undefined ? ['--peer-cert-file', '--peer-key-file'] : []),
+    ...(needsCa && peerTls?.ca === undefined ? ['--peer-trusted-ca-file'] : []),
+  ];
+  if (missing.length === 0) return;
   throw invalidOption(
-    `the new cluster would accept the certificates that the source revokes in ${formatList(crlFiles)}; name a copy ` +
-      'on the new hosts with --client-crl-file or --peer-crl-file, or pass an empty path if it has another CA',
+    `the source ${needsCa ? 'requires certificates from peers' : 'uses TLS between peers'}, but the new cluster would ` +
+      `not; add ${formatList(missing)}, or accept that with --plaintext`,
   );
-}
-
-/** No call returns a server's settings, so only a cluster that runs in `dataDir` can have a result. */
-export async function findRevocationLists({ endpoints }: Server, dataDir: string | undefined): Promise<string[]> {
-  const { members = [], crlFiles = [] } = (await findRunningCluster(dataDir).catch(() => undefined)) ?? {};
-  const urls = members.flatMap(({ clientUrls }) => clientUrls);
-  return endpoints.some(endpoint => urls.some(url => isSameEndpoint(url, endpoint))) ? [...new Set(crlFiles)] : [];
 }
 
 /** The command may have a certificate that the source does not ask for, as with `--auto-tls`. */

@@ -65,6 +65,10 @@ export class MemberProcess implements RemoteMembers {
     });
   }
 
+  get tls(): PeerOptions['tls'] {
+    return this.#options.tls;
+  }
+
   get crlFile(): string | undefined {
     return this.#options.tls?.crlFile;
   }

@@ -1,5 +1,5 @@
 /** The options of a process that runs one member, beyond those of its cluster. */
-import type { PeerTlsOptions } from './port/types.js';
+import type { PeerTlsOptions } from '../config/peer-tls-options.js';
 
 /** A member in `--initial-cluster`. */
 export interface NamedMember {

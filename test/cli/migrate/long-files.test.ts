@@ -2,12 +2,15 @@
  * `kvorum migrate --out` generates files that start real etcd members with all data, and `--from` reads a real etcd.
  */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { get } from 'node:https';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient } from 'kvorum';
 import { migrateCommand } from '../../../src/cli/migrate/command.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
+import { type Credentials, certificates } from '../../support/certificates.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
@@ -156,3 +159,43 @@ async function hashOf({ control }: EtcdBinaries, endpoint: string): Promise<stri
   const stdout = await readOutput(control, args);
   return /"Hash" : (\d+)/.exec(stdout)?.[1] as string;
 }
+
+test("etcd starts with the source's restrictions, and enforces them", async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const [dataDir, path] = [temporaryDirectory(t), temporaryDirectory(t)];
+  const { ca, of } = await certificates();
+  const { certFile, keyFile } = of.successor;
+  await startTestCluster(t, {
+    members: 1,
+    dataDir,
+    maxTxnOps: 16,
+    grpcKeepaliveMinTimeMs: 1_500,
+    tls: { certFile, keyFile, trustedCaFile: ca.certFile, clientCertAllowedHostname: ['x.test', 'alice.test'] },
+  });
+  const [clientPort, peerPort] = await freePorts(2);
+  const files = { 'cert-file': certFile, 'key-file': keyFile, 'trusted-ca-file': ca.certFile };
+  await runSubcommand(
+    migrateCommand,
+    '--hosts=m1=127.0.0.1',
+    `--client-port=${clientPort}`,
+    `--peer-port=${peerPort}`,
+    `--out=${join(path, 'out')}`,
+    `--from-data-dir=${dataDir}`,
+    `--data-dir=${join(path, 'data')}`,
+    `--cacert=${ca.certFile}`,
+    `--cert=${of.client.certFile}`,
+    `--key=${of.client.keyFile}`,
+    ...Object.entries(files).flatMap(([flag, file]) => [`--${flag}=${file}`, `--peer-${flag}=${file}`]),
+    '--peer-cert-allowed-cn=successor',
+  );
+  await readOutput('sh', [join(path, 'out', 'm1', 'restore.sh')]);
+  await startEtcdWith(t, unitCommand(join(path, 'out', 'm1')));
+  const requestVersion = async ({ cert, key }: Credentials) => {
+    const headers = { origin: 'https://page.test' };
+    const options = { host: '127.0.0.1', port: clientPort, path: '/version', ca: ca.cert, cert, key, headers };
+    const [response] = await once(get({ ...options, agent: false }), 'response');
+    return response.resume().headers['access-control-allow-origin'];
+  };
+  assert.equal(await requestVersion(of.client), undefined);
+  await assert.rejects(requestVersion(of.other));
+});

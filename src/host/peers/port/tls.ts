@@ -15,6 +15,7 @@ import type { Logger } from 'pino';
 import { invalidOption } from '../../../base/start-error.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { type ListenAddress, urlOf } from '../../config/listen-address.js';
+import type { PeerTlsOptions } from '../../config/peer-tls-options.js';
 import { runTask } from '../../tasks.js';
 import { type TlsContext, TlsContexts, type TlsFiles, type TlsSource } from '../../tls/contexts.js';
 import { plainSocketOf, TlsFront } from '../../tls/front.js';
@@ -25,7 +26,6 @@ import type { ConnectTls } from './dialer.js';
 import type { AcceptTls } from './listener.js';
 import { BAD_CERTIFICATE, Status } from './protocol.js';
 import { respond } from './responses.js';
-import type { PeerTlsOptions } from './types.js';
 
 export interface PeerTls {
   /** Undefined if no listen URL has TLS. */

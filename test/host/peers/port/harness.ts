@@ -4,9 +4,10 @@ import { connect, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
 import pino from 'pino';
 import { KVORUM_VERSION } from '../../../../src/base/version.js';
+import type { PeerTlsOptions } from '../../../../src/host/config/peer-tls-options.js';
 import { PeerPort } from '../../../../src/host/peers/port/port.js';
 import { encodeGreeting } from '../../../../src/host/peers/port/protocol.js';
-import type { Greeting, MemberTable, PeerLink, PeerTlsOptions } from '../../../../src/host/peers/port/types.js';
+import type { Greeting, MemberTable, PeerLink } from '../../../../src/host/peers/port/types.js';
 import { realClock } from '../../../../src/runtime/real-clock.js';
 import { eventually } from '../../../support/wait.js';
 

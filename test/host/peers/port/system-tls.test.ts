@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { PeerTlsOptions } from '../../../../src/host/peers/port/types.js';
+import type { PeerTlsOptions } from '../../../../src/host/config/peer-tls-options.js';
 import { issue, issueRevocationList } from '../../../../src/tasks/certificates.js';
 import { certificates } from '../../../support/certificates.js';
 import { connected, introduce, openPort } from './harness.js';
