@@ -76,7 +76,7 @@ test('kvorum/client loads no server code, no package and no addon', async () => 
     loaded.filter(path => !path.startsWith(join(packageRoot, 'dist/lib'))),
     [],
   );
-  assert.deepEqual(listSourceFolders(loaded), ['base', 'client', 'http2', 'runtime', 'wire']);
+  assert.deepEqual(listSourceFolders(loaded), ['base', 'client', 'http2', 'runtime', 'snapshot', 'wire']);
 });
 
 test('a cluster and its fixtures do not load the code of Kubernetes, the simulator or unused options', async () => {
