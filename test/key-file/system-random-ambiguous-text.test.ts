@@ -11,7 +11,7 @@ const AMBIGUOUS = [
   ...['#fff', '#1', '##', '&x7Tq', '&a=1&b=2', '&x7 Tq', '&copy; 2024', '&', '*x7', '*', '*.log', '!x7', '!', '! x'],
   ...['!!x', '>', '|', '>5', '>-', '|+', '>=2', '||', '?', '? x', '?x', ':', ': x', ':x', '%x', '@x', '`x`', '=', '<<'],
   ...['{name}', '{{name}}', '{a:1}', '{a,b}', '[x] y', "'x' y", '"x', 'a#b', 'a&b', '-x', '007', 'No', '1:30', '--'],
-  ...['build #7', 'press #', 'a\t#b c', 'issue #7: fix', 'a ## b'],
+  ...['build #7', 'press #', 'a\t#b c', 'issue #7: fix', 'a ##b', 'a ##', '7 up #1'],
 ];
 
 /** A document whose leaves are numbered. */
@@ -83,6 +83,22 @@ test('text that YAML would drop is an error that shows a quoted form, which stor
       assert.ok(error.startsWith('f:2: ') && error.includes(`write ${quoted}`), `${text}: ${error}`);
     }
     assert.deepEqual(await parse(`a: ${quoted}`), { a: text });
+  }
+});
+
+test('a comment that cannot be part of the value is accepted, at the top level and within a value', async () => {
+  const marks = ['#seconds', '#NOTE remove', '#', '##', '#7', '## or prod', '### note'];
+  const lines = [
+    ...['30', '-1.5e3', '0755', '0x1F', '.5', 'true', 'False', 'null', '~'].flatMap(value =>
+      marks.map(comment => [value, comment]),
+    ),
+    ...['dev', 'two words', ''].flatMap(value => ['## or prod', '###\tnote'].map(comment => [value, comment])),
+  ];
+  for (const [value, comment] of lines) {
+    for (const before of ['a: ', 'a:\n  b: ', 'a:\n  - ']) {
+      const expected = await parse(`${before}${value}\nz: 1\n`);
+      assert.deepEqual(await parse(`${before}${value} ${comment}\nz: 1\n`), expected, `${value} ${comment}`);
+    }
   }
 });
 

@@ -38,10 +38,12 @@ const BOOLEAN = /^(true|True|TRUE|false|False|FALSE)$/;
 const NULL = /^(|~|null|Null|NULL)$/;
 /** The library allows any name, also that in `&copy; 2024`. Other parsers do not. */
 const ANCHOR_NAME = /^[\p{L}\p{N}_./-]+$/u;
-/** A comment without a space after its mark, in the place of a value. */
-const ATTACHED_COMMENT = /[ \t]*#\S/y;
-/** The same after unquoted text, or a mark that ends the line. */
-const CUTTING_COMMENT = /[ \t]+#(?![ \t]+\S).*/y;
+/** A comment without a space after its marks, in the place of a value. */
+const ATTACHED_COMMENT = /[ \t]*(?!#+[ \t]+\S)#\S/y;
+/** The same after unquoted text, or marks that end the line. */
+const CUTTING_COMMENT = /[ \t]+(?!#+[ \t]+\S)#.*/y;
+/** The numbers of YAML's core schema, which include `0755`, `0x1F` and `.5`. */
+const YAML_NUMBER = /^([+-]?(\.\d+|\d+(\.\d*)?)([eE][+-]?\d+)?|0o[0-7]+|0x[\da-fA-F]+)$/;
 const BLOCK_HEADER = /^\S+/;
 const QUOTED_LENGTH_MAX = 100;
 /** Word processors and chat programs replace straight quotes. */
@@ -181,7 +183,7 @@ export class YamlValues {
       this.#fail(range[0], `${header} begins an empty block; write ${quoted} for that text, or '' for an empty value`);
     }
     CUTTING_COMMENT.lastIndex = range[1];
-    if (type === 'PLAIN' && source !== '' && CUTTING_COMMENT.test(this.#piece)) {
+    if (type === 'PLAIN' && CUTTING_COMMENT.test(this.#piece) && isText(source)) {
       const quoted = this.#quote(node, CUTTING_COMMENT.lastIndex);
       this.#fail(
         range[1],
@@ -233,6 +235,11 @@ function toJsonLiteral(text: string): string | undefined {
   if (JSON_NUMBER.test(text)) return text;
   if (BOOLEAN.test(text)) return text.toLowerCase();
   return NULL.test(text) ? 'null' : undefined;
+}
+
+/** Returns false for a number, a boolean and null, which no comment can continue. */
+function isText(unquoted: string): boolean {
+  return ![YAML_NUMBER, BOOLEAN, NULL].some(pattern => pattern.test(unquoted));
 }
 
 function isBlock(type: Scalar['type']): boolean {
