@@ -56,6 +56,9 @@ interface ConnectionOptions extends SendOptions {
 const WASTED_REQUEST_WORK_MS = 0.01;
 const HEAD_BYTE_WORK_MS = 1e-5;
 
+/** The received bytes for which a tick returns credit. Less than any client puts into a full DATA frame. */
+const UPLOAD_BYTES_MIN = 4_096;
+
 /** The payload of the ping between the two GOAWAY frames of a shutdown. */
 const SHUTDOWN_PING = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x01);
 /** The payload of the pings of `ping`. */
@@ -234,9 +237,18 @@ export class Connection {
     const action = this.#keepalive.tick(nowMs);
     if (action === 'dead') return this.fail(ErrorCode.NoError, 'keepalive ping timed out');
     if (action === 'ping') frames.sendPing(this.#output, false, Keepalive.data, 0);
+    this.#confirmUpload();
     this.#sendDeferredAck();
     this.#finishIfIdle();
     this.#notifyOutput();
+  }
+
+  /**
+   * Returns the connection's credit early. On a slow link, a client's keepalive ping waits behind its own upload, so
+   * only these updates show the client that the server is alive. The minimum spares small requests the extra write.
+   */
+  #confirmUpload(): void {
+    if (this.#receivedBytes >= UPLOAD_BYTES_MIN) this.#replenishWindow();
   }
 
   /** Sends a ping, and calls `acknowledged` when its ack arrives. Returns false unless the connection is open. */

@@ -76,6 +76,19 @@ describe('timeouts', () => {
     }
   });
 
+  it("are not needed during a slow upload, because each tick returns the connection's credit", () => {
+    const peer = Peer.open();
+    peer.send(headersFrame(1, false));
+    const tickAfter = (bytes: number): number[] => {
+      peer.send(dataFrame(1, false, new Uint8Array(bytes)));
+      peer.frames();
+      peer.connection.tick(peer.nowMs);
+      const updates = peer.frames().filter(({ type, streamId }) => type === FrameType.WindowUpdate && streamId === 0);
+      return updates.map(({ payload }) => readUint31(payload, 0));
+    };
+    assert.deepEqual([16_384, 16_384, 0, 100, 16_384].map(tickAfter), [[16_384], [16_384], [], [], [16_484]]);
+  });
+
   it('ping an idle connection and close it if no ack arrives', () => {
     const peer = Peer.open({ keepaliveIntervalMs: 60_000, keepaliveTimeoutMs: 20_000 });
     peer.send(headersFrame(1, true));
