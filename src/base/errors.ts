@@ -70,6 +70,9 @@ export type KvorumErrorCode =
   // A bug in kvorum
   | 'KVORUM_ASSERTION_FAILED';
 
+/** A factor keeps the stack traces off in an application that has set the limit to 0. */
+const STACK_LIMIT_FACTOR = 4;
+
 /** An error that kvorum itself raises. The message is one line with the cause and the remedy. */
 export class KvorumError extends Error {
   static {
@@ -101,7 +104,9 @@ export class KvorumError extends Error {
   constructor(code: KvorumErrorCode, problem: string, options: ErrorOptions & { readonly remedy: string });
   constructor(code: KvorumErrorCode, message: string, options?: ErrorOptions & { readonly remedy?: string }) {
     const remedy = options?.remedy;
+    const restoreLimit = raiseStackLimit();
     super(remedy === undefined ? message : `${message}; ${remedy}`, options);
+    restoreLimit();
     this.code = code;
     if (remedy !== undefined) this.remedy = remedy;
   }
@@ -112,5 +117,19 @@ export function argumentError(
   code: 'KVORUM_INVALID_ARGUMENT' | 'KVORUM_INVALID_OPTION',
   message: string,
 ): TypeError & { readonly code: KvorumErrorCode } {
-  return Object.assign(new TypeError(message), { code });
+  const restoreLimit = raiseStackLimit();
+  const error = new TypeError(message);
+  restoreLimit();
+  return Object.assign(error, { code });
+}
+
+/**
+ * Lets the next stack trace reach the application, and returns the function that undoes this. The checks of an option
+ * alone can take more than the ten frames that V8 records by default.
+ */
+function raiseStackLimit(): () => void {
+  const { stackTraceLimit } = Error;
+  // An assignment would throw under --frozen-intrinsics.
+  Reflect.set(Error, 'stackTraceLimit', STACK_LIMIT_FACTOR * stackTraceLimit);
+  return () => Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
 }
