@@ -35,11 +35,15 @@ interface LeaseHandle {
   lost(reason: string, cause?: Error): void;
 }
 
-interface Entry {
-  readonly lease: LeaseHandle;
+/** The server keeps a lease for at least `ttlMs` after `renewedAtMs`, unless it is revoked. */
+export interface LeaseValidity {
   ttlMs: number;
   /** When the last confirmed renewal was sent. */
   renewedAtMs: number;
+}
+
+interface Entry extends LeaseValidity {
+  readonly lease: LeaseHandle;
   renewAtMs: number;
   timer: Timer | undefined;
 }
@@ -79,8 +83,11 @@ export class LeaseKeeper implements LeaseHolder {
     return this.#leaseClock.nowMs();
   }
 
-  /** Starts renewing a lease. Without a confirmed renewal, it is lost one TTL after the `nowMs()` of `validFromMs`. */
-  keep(lease: LeaseHandle, ttlSeconds: number, validFromMs: number): void {
+  /**
+   * Starts renewing a lease. Without a confirmed renewal, it is lost one TTL after the `nowMs()` of `validFromMs`. Each
+   * confirmed renewal updates the result.
+   */
+  keep(lease: LeaseHandle, ttlSeconds: number, validFromMs: number): Readonly<LeaseValidity> {
     const entry: Entry = { lease, ttlMs: ttlSeconds * 1000, renewedAtMs: validFromMs, renewAtMs: 0, timer: undefined };
     this.#entries.get(lease.id)?.timer?.close();
     this.#entries.set(lease.id, entry);
@@ -89,6 +96,15 @@ export class LeaseKeeper implements LeaseHolder {
     this.#renew(entry);
     // The renewal timers keep the process alive as long as there are leases.
     this.#suspendTimer ??= this.#clock.setInterval(() => this.#checkSuspend(), SUSPEND_CHECK_INTERVAL_MS).unref();
+    return entry;
+  }
+
+  /** Sends the next renewal of a lease now, unless the lease is lost. */
+  renewNow(id: bigint): void {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return;
+    entry.renewAtMs = 0;
+    this.#onDue(entry);
   }
 
   /** Stops renewing a lease that still exists, and makes the server see that this client no longer keeps it alive. */
@@ -130,10 +146,7 @@ export class LeaseKeeper implements LeaseHolder {
   /** After a suspension, reports each lease as lost or renews it immediately. */
   #checkSuspend(): void {
     if (!this.#leaseClock.consumeSuspended()) return;
-    for (const entry of [...this.#entries.values()]) {
-      entry.renewAtMs = 0;
-      if (this.#entries.has(entry.lease.id)) this.#onDue(entry);
-    }
+    for (const id of this.leaseIds) this.renewNow(id);
   }
 
   #schedule(entry: Entry): void {

@@ -14,7 +14,7 @@ import type { Namespace } from '../kv/namespace.js';
 import { FLAG, type LeaseRef, toLeaseId } from '../kv/requests.js';
 import { orAborted, Scope } from '../scope.js';
 import { withKeys } from '../text.js';
-import { type LeaseKeeper, RENEWALS_PER_TTL } from './keep-alive.js';
+import { type LeaseKeeper, type LeaseValidity, RENEWALS_PER_TTL } from './keep-alive.js';
 
 /** The settings of a new lease. */
 export interface LeaseSettings {
@@ -151,6 +151,7 @@ export class Lease implements AsyncDisposable {
   readonly #context: LeaseContext;
   readonly #lost = new AbortController();
   #isKeptAlive = true;
+  #validity: Readonly<LeaseValidity> | undefined;
 
   private constructor(context: LeaseContext, grant: LeaseGrant) {
     this.id = grant.id;
@@ -186,6 +187,25 @@ export class Lease implements AsyncDisposable {
    */
   get lost(): AbortSignal {
     return this.#lost.signal;
+  }
+
+  /**
+   * The time for which the server has confirmed the lease. Negative once that has passed. A revocation does not change it.
+   *
+   * @internal
+   */
+  get confirmedMs(): number {
+    const { renewedAtMs, ttlMs } = this.#validity!;
+    return renewedAtMs + ttlMs - this.#context.keeper.nowMs();
+  }
+
+  /**
+   * Sends the next renewal now.
+   *
+   * @internal
+   */
+  renewNow(): void {
+    this.#context.keeper.renewNow(this.id);
   }
 
   /**
@@ -227,7 +247,7 @@ export class Lease implements AsyncDisposable {
 
   #keep(validFromMs: number, renewed = (): void => {}): void {
     const lost = (reason: string, cause?: Error): void => this.#markLost(reason, cause);
-    this.#context.keeper.keep({ id: this.id, renewed, lost }, this.ttlSeconds, validFromMs);
+    this.#validity = this.#context.keeper.keep({ id: this.id, renewed, lost }, this.ttlSeconds, validFromMs);
   }
 
   /** Starts renewing the lease, and waits until the first renewal is confirmed or the lease is lost. */

@@ -2,6 +2,7 @@
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { CallOptions } from '../channel.js';
 import type { Bytes } from '../kv/ranges.js';
+import type { Lease } from '../lease/lease.js';
 import { acquireOwnership, Ownership, type OwnershipOptions, toStoreName } from './ownership.js';
 import { enter, enterIfEmpty } from './queue.js';
 import type { Enter, QueueContext } from './session.js';
@@ -54,6 +55,15 @@ export class Lock extends Ownership implements AsyncDisposable {
     const request = { name, enter: enterQueue, deletedError: EtcdErrorCode.SessionExpired };
     const acquisition = await acquireOwnership(context, request, options);
     return acquisition && new Lock(acquisition);
+  }
+
+  /**
+   * The dedicated lease. Undefined if the caller has given a lease.
+   *
+   * @internal
+   */
+  get dedicatedLease(): Lease | undefined {
+    return this.acquisition.session.lease;
   }
 
   /** @internal */

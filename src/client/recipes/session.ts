@@ -22,6 +22,8 @@ export interface QueueContext extends LeaseContext {
 export type Enter = (store: QueueStore, lease: bigint) => Promise<QueueEntry | undefined>;
 
 export interface Session {
+  /** The dedicated lease. Undefined if the caller has given a lease. */
+  readonly lease?: Lease;
   /** Aborted when the lease is lost. Undefined if the caller has given only its id. */
   readonly lost: AbortSignal | undefined;
   readonly ttlSeconds: number;
@@ -60,21 +62,21 @@ export async function openSession(
 }
 
 class DedicatedLeaseSession implements Session {
+  readonly lease: Lease;
   readonly lost: AbortSignal;
   readonly ttlSeconds: number;
   readonly #context: QueueContext;
-  readonly #lease: Lease;
   #isRevoked = false;
 
   constructor(context: QueueContext, lease: Lease) {
     this.lost = lease.lost;
     this.ttlSeconds = lease.ttlSeconds;
     this.#context = context;
-    this.#lease = lease;
+    this.lease = lease;
   }
 
   enter(enter: Enter, policy: RetryPolicy): Promise<QueueEntry | undefined> {
-    return enter(retryingStore(this.#context.channel, policy, { finishesAttempts: true }), this.#lease.id);
+    return enter(retryingStore(this.#context.channel, policy, { finishesAttempts: true }), this.lease.id);
   }
 
   release(_entry: QueueEntry, policy: RetryPolicy): Promise<void> {
@@ -93,7 +95,7 @@ class DedicatedLeaseSession implements Session {
   async #revoke(policy: RetryPolicy): Promise<void> {
     if (this.#isRevoked) return;
     await retryTransient(clockOf(this.#context.channel), Method.LeaseRevoke, policy, options =>
-      this.#lease.revoke(options),
+      this.lease.revoke(options),
     );
     this.#isRevoked = true;
   }

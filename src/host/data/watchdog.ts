@@ -18,7 +18,7 @@ import { LOCK_FILE } from './lock.js';
 /** A program and its arguments. No shell interprets them. */
 export type Command = readonly [program: string, ...args: string[]];
 
-/** With SIGTERM, a program has {@link STOP_TIMEOUT_MS} to exit before it is killed. */
+/** With SIGTERM, a program has some time to exit before it is killed. */
 export type StopSignal = 'SIGTERM' | 'SIGKILL';
 
 export interface WatchedProcess {
@@ -30,6 +30,8 @@ export interface WatchedProcess {
 /** The steps of a cleanup, in their order. All paths are absolute. */
 interface Cleanup {
   readonly processes?: readonly WatchedProcess[];
+  /** The time between SIGTERM and SIGKILL. The default is {@link STOP_TIMEOUT_MS}. */
+  readonly stopTimeoutMs?: number;
   readonly command?: Command | undefined;
   readonly directory?: string | undefined;
   /** Selects further directories by the beginning of their paths. */
@@ -53,7 +55,7 @@ await_exit() {
 }
 clean_up() {
   signal KILL $_SIGKILL
-  signal TERM $_SIGTERM && await_exit ${STOP_TIMEOUT_MS / 100} $_SIGTERM
+  signal TERM $_SIGTERM && await_exit $_stop_tenths $_SIGTERM
   [ $# = 0 ] || { "$@" >/dev/null & await_exit ${COMMAND_TIMEOUT_MS / 100} $!; }
   remove || { sleep 1; remove; }
 }
@@ -133,11 +135,13 @@ export class Watchdog {
 }
 
 /** Returns one compound command, so that the shell executes no part of it if a kill has truncated it. */
-function formatForShell({ processes = [], command, directory, pathPrefix }: Cleanup): string {
+function formatForShell(cleanup: Cleanup): string {
+  const { processes = [], stopTimeoutMs = STOP_TIMEOUT_MS, command, directory, pathPrefix } = cleanup;
   const targets = (['SIGKILL', 'SIGTERM'] as const).map(signal => {
     const matching = processes.filter(({ stopSignal }) => stopSignal === signal);
     return `_${signal}='${matching.map(({ target }) => target).join(' ')}'`;
   });
   const paths = [directory && posixQuote(directory), pathPrefix && `${posixQuote(pathPrefix)}*`].join(' ');
-  return `{ ${targets.join(' ')}; set -- ${command?.map(posixQuote).join(' ') ?? ''}; remove() { rm -rf -- ${paths}; }; }`;
+  const variables = [...targets, `_stop_tenths=${Math.floor(stopTimeoutMs / 100)}`].join(' ');
+  return `{ ${variables}; set -- ${command?.map(posixQuote).join(' ') ?? ''}; remove() { rm -rf -- ${paths}; }; }`;
 }
