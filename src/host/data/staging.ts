@@ -131,7 +131,8 @@ function stageNextTo(dataDir: string, durable: boolean): Staging {
         // The lock moves with the directory, so that no process can use it before the restore has finished.
         directory.publish(dataDir);
       } catch (error) {
-        checkEmpty(dataDir);
+        // After the rename, the error is that of a sync, and the files in the directory are those of the restore.
+        if (existsSync(path)) checkEmpty(dataDir);
         throw error;
       }
       rmSync(join(dataDir, MARKER_FILE), { force: true });
