@@ -225,6 +225,13 @@ test('only the storage folders import lmdb, and only the network folders import 
   }
 });
 
+test("only file-sync.ts calls Node's syncs, which hide a failure on macOS", () => {
+  for (const file of files.filter(({ path }) => path.startsWith('src/') && path !== 'src/runtime/file-sync.ts')) {
+    const call = file.lines.find(line => /\bf(data)?syncSync\b|\.datasync\(\)|FileSync\(.*\bflush\b/.test(line));
+    assert.equal(call, undefined, file.path);
+  }
+});
+
 test('pure folders use no built-in modules, timers, clocks, randomness or promises', () => {
   for (const file of files) {
     if (IO_BOUNDARY.has(file.path) || !PURE_FOLDERS.some(folder => file.path.startsWith(`${folder}/`))) continue;

@@ -13,6 +13,7 @@ import type { JobMessage } from '../guard/boot.js';
 import type { FormatKeyFileTask, PackedKeyFile, ParseKeyFileTask } from '../key-file/format/packed.js';
 import { inheritedOptions } from '../runtime/exec-argv.js';
 import { lazyImport } from '../runtime/lazy-import.js';
+import { platform } from '../runtime/platform.js';
 import { type Failure, FailureError } from '../transport/failure.js';
 import type {
   CertificateTask,
@@ -73,8 +74,9 @@ const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
   formatKeyFile: 'KVORUM_KEY_FILE_TOO_LARGE',
 };
 
-/** The jobs that open a store. */
-const STORE_JOBS: readonly (keyof Tasks)[] = [
+/** The jobs that load an addon: those that open a store, and on macOS those that sync a file. */
+const ADDON_JOBS: readonly (keyof Tasks)[] = [
+  ...(platform.hasFullSync ? (['encodeSnapshot'] as const) : []),
   'restoreSnapshot',
   'inspectMember',
   'rebuildMembers',
@@ -94,7 +96,7 @@ let pool: Promise<Piscina> | undefined;
  */
 export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[Name][0]): Promise<Tasks[Name][1]> {
   const transferList = 'port' in task ? [task.port] : [];
-  const run = NEEDS_GUARDS && STORE_JOBS.includes(name) ? runGuarded : runPooled;
+  const run = NEEDS_GUARDS && ADDON_JOBS.includes(name) ? runGuarded : runPooled;
   const outcome = (await run(name, task, transferList)) as TaskOutcome<Tasks[Name][1]>;
   if ('value' in outcome) return outcome.value;
   throw new StartError(FAILURE_CODES[name], outcome.failure.message, { cause: new FailureError(outcome.failure) });

@@ -1,14 +1,25 @@
-/** Makes files and directories durable. */
+/**
+ * Makes files and directories durable. No other module calls Node's syncs: on macOS, libuv follows any failure of
+ * F_FULLFSYNC with weaker syncs, which can succeed although the data are lost.
+ */
 import { closeSync, fdatasyncSync, fsyncSync, openSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { withPath } from './file-errors.js';
 import { platform } from './platform.js';
-import { loadMacosCalls } from './system-calls.js';
+import { type CallResult, loadMacosCalls } from './system-calls.js';
 
 /**
  * A `full` sync is durable on return. A `batched` one may be durable only after the next full sync on the same disk.
  * That is much faster on macOS, where a full sync flushes the drive's cache; elsewhere the two are the same.
  */
 export type SyncMode = 'full' | 'batched';
+
+/** How macOS says that a file system lacks a sync. SMB reports ENOTSUP, and WebDAV reports ENOTTY. */
+const UNSUPPORTED_ERRORS = ['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'EINVAL', 'ENOSYS'];
+/** The errors that no harmless call leaves in errno. */
+const DISK_ERRORS = ['EIO', 'ENOSPC', 'EDQUOT', 'ENXIO', 'ENODEV', 'EROFS'];
+
+let macosSync = callMacosSync;
 
 /** Makes the content of a file durable. */
 export function syncFile(path: string): void {
@@ -17,7 +28,12 @@ export function syncFile(path: string): void {
 
 /** Makes the content of an open file durable, with the metadata that is needed to read it. */
 export function syncData(descriptor: number, mode: SyncMode = 'full'): void {
-  if (!trySyncBatched(descriptor, mode)) fdatasyncSync(descriptor);
+  if (!trySyncOnMacos(descriptor, mode)) fdatasyncSync(descriptor);
+}
+
+/** Like {@link syncData}, but blocks the thread only on macOS. */
+export async function syncDataAsync(file: FileHandle): Promise<void> {
+  if (!trySyncOnMacos(file.fd, 'full')) await file.datasync();
 }
 
 /** Makes the creations, renames and removals in a directory durable. */
@@ -28,7 +44,7 @@ export function syncDirectory(path: string, mode: SyncMode = 'full'): void {
 function sync(path: string, flags: 'r' | 'r+', mode: SyncMode): void {
   const descriptor = openSync(path, flags);
   try {
-    if (!trySyncBatched(descriptor, mode)) fsyncSync(descriptor);
+    if (!trySyncOnMacos(descriptor, mode)) fsyncSync(descriptor);
   } catch (error) {
     throw withPath(error, path);
   } finally {
@@ -36,10 +52,36 @@ function sync(path: string, flags: 'r' | 'r+', mode: SyncMode): void {
   }
 }
 
-/** Returns false if the caller must make a full sync instead. */
-function trySyncBatched(descriptor: number, mode: SyncMode): boolean {
-  const code = mode === 'batched' && platform.hasFullSync ? loadMacosCalls()?.fsync(descriptor) : undefined;
-  // After any other error a second sync could succeed although the data are lost.
-  if (typeof code !== 'string' || ['EINTR', 'EINVAL', 'ENOTSUP'].includes(code)) return code === 0;
-  throw Object.assign(new Error(`${code}: fsync failed`), { code, syscall: 'fsync' });
+/** Returns false if Node must make the sync: on other systems, without koffi, and if the file system lacks the call. */
+function trySyncOnMacos(descriptor: number, mode: SyncMode): boolean {
+  if (!platform.hasFullSync) return false;
+  let result: CallResult | undefined;
+  do result = macosSync(descriptor, mode);
+  while (result === 'EINTR');
+  if (typeof result !== 'string') return result !== undefined;
+  if (UNSUPPORTED_ERRORS.includes(result)) return false;
+  throw createSyncError(result);
+}
+
+/** Makes the system call in this thread. Returns undefined without koffi. */
+export function callMacosSync(descriptor: number, mode: SyncMode): CallResult | undefined {
+  return loadMacosCalls()?.[mode === 'full' ? 'fullSync' : 'fsync'](descriptor);
+}
+
+/** Replaces {@link callMacosSync} in a thread that must not load koffi. */
+export function delegateMacosSyncs(delegate: typeof callMacosSync): void {
+  macosSync = delegate;
+}
+
+/**
+ * Returns the error of the disk that native code in this thread has ignored since the previous call. LMDB's sync on
+ * macOS hides a failure as Node's does, and leaves only errno behind.
+ */
+export function takeHiddenSyncError(): Error | undefined {
+  const code = platform.hasFullSync ? loadMacosCalls()?.takeErrno() : undefined;
+  return code !== undefined && DISK_ERRORS.includes(code) ? createSyncError(code) : undefined;
+}
+
+function createSyncError(code: string): Error {
+  return Object.assign(new Error(`${code}: fsync failed`), { code, syscall: 'fsync' });
 }

@@ -1,7 +1,8 @@
 /** Renames files and directories, and replaces a file by a rename. */
 
-import { renameSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { attempt } from './file-errors.js';
+import { syncData } from './file-sync.js';
 import { platform } from './platform.js';
 import { sleepSync } from './sleep-sync.js';
 
@@ -34,7 +35,13 @@ export function replaceFile(path: string, text: string, { temporary = `${path}.n
   // A file that a killed process has left would keep its permissions.
   rmSync(temporary, { force: true });
   try {
-    writeFileSync(temporary, text, { mode: 0o600, flag: 'wx', flush });
+    const descriptor = openSync(temporary, 'wx', 0o600);
+    try {
+      writeFileSync(descriptor, text);
+      if (flush) syncData(descriptor);
+    } finally {
+      closeSync(descriptor);
+    }
     renamePath(temporary, path);
   } catch (error) {
     attempt(() => rmSync(temporary));

@@ -227,11 +227,17 @@ export type CallResult = number | string;
 
 /** The calls that the storage needs on macOS. */
 export interface MacosCalls {
-  /** The plain fsync(2), which leaves the data in the drive's cache. Node's fsync is F_FULLFSYNC. */
+  /** The plain fsync(2), which leaves the data in the drive's cache. */
   fsync(descriptor: number): CallResult;
+  /** F_FULLFSYNC, which also flushes the drive's cache. */
+  fullSync(descriptor: number): CallResult;
+  /** Returns the name of this thread's errno, if that is set, and clears it. */
+  takeErrno(): string | undefined;
   ftok(path: string, id: number): CallResult;
   semget(key: number, count: number, flags: number): CallResult;
 }
+
+const F_FULLFSYNC = 51;
 
 let macos: { readonly calls: MacosCalls | undefined } | undefined;
 
@@ -255,8 +261,16 @@ function bindMacosCalls(): MacosCalls {
       return result === -1 ? nameErrno(koffi.errno()) : result;
     };
   };
+  // Apple's ARM processors pass variadic arguments differently, but this command takes none.
+  const control = bind('int fcntl(int file, int command)');
   return {
     fsync: bind('int fsync(int file)'),
+    fullSync: descriptor => control(descriptor, F_FULLFSYNC),
+    takeErrno() {
+      const errno = koffi.errno();
+      koffi.errno(0);
+      return errno === 0 ? undefined : nameErrno(errno);
+    },
     ftok: bind('int ftok(const char *path, int id)'),
     semget: bind('int semget(int key, int count, int flags)'),
   };

@@ -8,21 +8,11 @@
  * Files are written atomically: they appear under their final name only when they are complete and fsynced.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  fstatSync,
-  fsyncSync,
-  lstatSync,
-  openSync,
-  readdirSync,
-  readSync,
-  rmSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, fstatSync, lstatSync, openSync, readdirSync, readSync, rmSync, writeSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { allocateAligned, equalBytes } from '../base/bytes.js';
 import { isSyncUnsupported } from '../runtime/file-errors.js';
-import { syncDirectory } from '../runtime/file-sync.js';
+import { syncData, syncDirectory } from '../runtime/file-sync.js';
 import { renamePath } from '../runtime/rename.js';
 import { BboltError, type ByteSource, PAGE_SIZE_DEFAULT } from './bbolt/format.js';
 import { DatabaseWriter } from './bbolt/writer.js';
@@ -169,7 +159,7 @@ export class AtomicFile {
 
   /** Fsyncs the file and renames it. The file is durable under its final name when this method returns. */
   commit(): void {
-    fsyncSync(this.descriptor);
+    syncData(this.descriptor);
     this.#close();
     renamePath(this.partPath, this.#path);
     try {

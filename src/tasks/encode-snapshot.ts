@@ -4,10 +4,11 @@
  * Each frame is acknowledged before the next is processed, so no more frames queue here than the member has credit for.
  * The file is complete when the task resolves; the caller that opened it renames or discards it.
  */
-import { closeSync, fdatasyncSync, openSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import { visitTuple } from '../member/transfer/content.js';
 import { TupleStream } from '../member/transfer/tuples.js';
+import { syncData } from '../runtime/file-sync.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { checkSnapshot } from '../snapshot/check.js';
 import { AtomicFile, DIGEST_BYTES, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
@@ -65,7 +66,7 @@ async function encode(descriptor: number, port: MessagePort): Promise<EncodedSna
 
 /** Syncs and verifies a complete file. Throws SnapshotError or the system error. */
 export function verifyWritten(descriptor: number, path: string): void {
-  fdatasyncSync(descriptor);
+  syncData(descriptor);
   const problem = findProblem(path);
   if (problem !== undefined) throw new SnapshotError(`the file that was written is not whole: ${problem}`);
 }

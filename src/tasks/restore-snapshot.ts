@@ -23,7 +23,7 @@ import { mapSizeFor } from '../member/store/sizes.js';
 import { FORMAT_VERSION, type Stamp } from '../member/store/stamp.js';
 import { stateDirectory } from '../member/store/state-directory.js';
 import { StateStore } from '../member/store/state-store.js';
-import { syncDirectory, syncFile } from '../runtime/file-sync.js';
+import { syncDataAsync, syncDirectory, syncFile } from '../runtime/file-sync.js';
 import { Database } from '../snapshot/bbolt/database.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
@@ -135,7 +135,7 @@ async function importInto(
       if (store.pendingBytes < COMMIT_BYTES_MAX && store.pendingOperations < COMMIT_OPERATIONS_MAX) continue;
       store.commit();
       await syncing;
-      if (durable) syncing = data.datasync();
+      if (durable) syncing = syncDataAsync(data);
     }
   } finally {
     // A failed sync must fail the restore, because a later one can succeed although pages are lost.

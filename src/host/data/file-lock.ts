@@ -1,13 +1,14 @@
 /**
  * Locks a file from any host thread. That needs koffi, which a worker cannot load safely, because its parent may
  * terminate it at any time (transport/loading-lock.ts). A worker therefore has a child thread make the call. The lock
- * belongs to the open file, not to that thread.
+ * belongs to the open file, not to that thread. On macOS, syncs need koffi too, and take the same way.
  */
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import { inheritedOptions } from '../../runtime/exec-argv.js';
+import { delegateMacosSyncs, type SyncMode } from '../../runtime/file-sync.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { type LockResult, lockOpenFile } from '../../runtime/system-calls.js';
+import { type CallResult, type LockResult, lockOpenFile } from '../../runtime/system-calls.js';
 import { LoadingLock } from '../../transport/loading-lock.js';
 import { bundledPath } from '../bundled.js';
 import { SMALL_THREAD_LIMITS } from '../guarded-worker.js';
@@ -19,10 +20,16 @@ const IDLE_TIMEOUT_MS = 10_000;
 
 let thread: LockThread | undefined;
 
+if (NEEDS_GUARDS) delegateMacosSyncs((descriptor, mode) => getThread().call<CallResult>(mode, descriptor));
+
 /** Locks an open file exclusively, without waiting for another owner. Closing the file releases the lock. */
 export function lockFile(descriptor: number): LockResult {
-  if (NEEDS_GUARDS) thread ??= new LockThread();
-  return thread?.lock(descriptor) ?? lockOpenFile(descriptor);
+  return (NEEDS_GUARDS ? getThread().call<LockResult>('lock', descriptor) : undefined) ?? lockOpenFile(descriptor);
+}
+
+function getThread(): LockThread {
+  thread ??= new LockThread();
+  return thread;
 }
 
 class LockThread {
@@ -32,8 +39,8 @@ class LockThread {
   readonly #idleTimer = realClock.setTimeout(() => this.#stop(), IDLE_TIMEOUT_MS);
 
   /** Returns undefined if the thread does not respond. Without a grant, it never uses the descriptor. */
-  lock(descriptor: number): LockResult | undefined {
-    this.#channel.port1.postMessage(descriptor);
+  call<Result>(name: 'lock' | SyncMode, descriptor: number): Result | undefined {
+    this.#channel.port1.postMessage([name, descriptor]);
     this.#loading.grantOnRequestSync(START_TIMEOUT_MS);
     const response = receiveMessageOnPort(this.#channel.port1);
     if (response === undefined) this.#stop();

@@ -4,8 +4,9 @@
  * response as its own (I16).
  */
 import { randomInt } from 'node:crypto';
-import { closeSync, constants, fdatasyncSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, constants, openSync, readSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { syncData } from '../../runtime/file-sync.js';
 import { START_NUMBER_MAX } from '../../transport/control.js';
 
 /** No member's folder begins with a dot. */
@@ -28,7 +29,7 @@ export function countStart(dataDir: string, durable: boolean): number {
     const following = previous === START_NUMBER_MAX ? START_NUMBER_MIN : previous + 1;
     const next = isKnown ? following : randomInt(START_NUMBER_MIN, START_NUMBER_MAX);
     writeSync(descriptor, String(next).padStart(DIGITS, '0'), 0);
-    if (durable && isKnown) fdatasyncSync(descriptor);
+    if (durable && isKnown) syncData(descriptor);
     return next;
   } finally {
     closeSync(descriptor);

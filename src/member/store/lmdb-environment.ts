@@ -17,7 +17,7 @@
  *   - on macOS, a transaction may have to wait for a semaphore (semaphores.ts).
  *   - on macOS, every commit is followed by a full sync. LMDB writes its meta page with O_DSYNC, which leaves it in the
  *     drive's cache there (OpenLDAP's ITS#10454). Members share that sync, but not the one that LMDB makes before it
- *     writes the meta page.
+ *     writes the meta page. LMDB ignores a failure of that one if a weaker sync succeeds, so errno is checked.
  *   - LMDB opens the data file without O_CLOEXEC (ITS#8579). The flag is added, because a child process would keep the
  *     space of a removed file in use.
  *
@@ -33,7 +33,7 @@ import { allDbs, type RootDatabaseOptionsWithPath } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes, plainBytes } from '../../base/bytes.js';
 import { attempt, findErrorCode, isNoSpaceError } from '../../runtime/file-errors.js';
-import { syncData } from '../../runtime/file-sync.js';
+import { syncData, takeHiddenSyncError } from '../../runtime/file-sync.js';
 import { readFreeBytes } from '../../runtime/file-systems.js';
 import { platform } from '../../runtime/platform.js';
 import { setCloseOnExec } from '../../runtime/system-calls.js';
@@ -417,7 +417,11 @@ export class LmdbEnvironment implements Environment {
       this.#database.transactionSync(() => {
         changes(this.#writer);
         this.#faults?.failIfDue();
+        // An earlier error is not one of this commit.
+        takeHiddenSyncError();
       });
+      const hidden = takeHiddenSyncError();
+      if (hidden !== undefined) throw hidden;
       this.#syncMetaPage();
     } catch (error) {
       this.#state = 'failed';

@@ -81,13 +81,14 @@ test('the description is synced before it is renamed', needsPosix('syncs a direc
   const path = join(base, 'data');
   const directory = DataDirectory.open(path, { ephemeral: false });
   const synced: string[] = [];
-  const spy = t.mock.method(fs, 'fsyncSync', (descriptor: number) => {
+  const record = (descriptor: number): void => {
     const what = fs.fstatSync(descriptor).isFile() ? 'file' : 'directory';
     synced.push(`${what} ${existsSync(join(path, 'cluster.json')) ? 'after' : 'before'}`);
-  });
+  };
+  const spies = (['fsyncSync', 'fdatasyncSync'] as const).map(name => t.mock.method(fs, name, record));
   syncBuiltinESMExports();
   t.after(() => {
-    spy.mock.restore();
+    for (const spy of spies) spy.mock.restore();
     syncBuiltinESMExports();
   });
   directory.record({ clusterId: '1', token: 't', members: [], complete: false });

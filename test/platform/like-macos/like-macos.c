@@ -3,9 +3,9 @@
  * src/runtime/platform.ts recognizes its name.
  *
  *   semaphores  A process may hold ten System V semaphores (kern.sysv.semume). One more fails with EINVAL.
- *   syncs       Node's and LMDB's syncs are full ones. They take LIKE_MACOS_SYNC_MS instead of their own time. A plain
- *               fsync, which kvorum calls through koffi, takes no time. Neither reaches the disk. A write with
- *               O_DSYNC counts as cached in the drive until the next full sync.
+ *   syncs       A full sync, F_FULLFSYNC, takes LIKE_MACOS_SYNC_MS instead of its own time. A plain fsync, which kvorum
+ *               calls through koffi, takes no time. Neither reaches the disk. Node's and LMDB's syncs are full ones,
+ *               but succeed if that fails. A write with O_DSYNC counts as cached in the drive until the next full sync.
  *   ports       A TCP port that is held on the wildcard address can be bound on a specific one.
  *
  *   LIKE_MACOS_KEYS=N      ftok returns only N (at most 256) different keys, instead of 65,536 for each disk.
@@ -13,7 +13,7 @@
  *   LIKE_MACOS_FORBID=F    The function F, semget or semctl, fails with EPERM, as in a sandbox.
  *
  * A program reads the counters with like_macos_count(). After like_macos_refuse(N), the next N semaphores are refused,
- * as if other threads held them all. After like_macos_fail_sync(), the next full sync fails with EIO.
+ * as if other threads held them all. After like_macos_fail_sync(N, ERRNO), the Nth full sync from now on fails.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -33,12 +33,12 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SEMAPHORES_MAX = 10, TCP_LISTENING = 0x0A };
+enum { SEMAPHORES_MAX = 10, TCP_LISTENING = 0x0A, F_FULLFSYNC = 51 };
 
 static long sync_ms, keys;
 static bool is_serial, forbids_semget, forbids_semctl;
 static atomic_long full_syncs, plain_syncs, cached_writes, held, refused, refusals_due;
-static atomic_bool fails_sync;
+static atomic_long syncs_until_failure, sync_errno;
 
 __attribute__((constructor)) static void read_settings(void) {
   sync_ms = atol(getenv("LIKE_MACOS_SYNC_MS") ?: "0");
@@ -53,12 +53,16 @@ long like_macos_count(const char *name) {
   if (strcmp(name, "full syncs") == 0) return full_syncs;
   if (strcmp(name, "plain syncs") == 0) return plain_syncs;
   if (strcmp(name, "cached writes") == 0) return cached_writes;
+  if (strcmp(name, "syncs until failure") == 0) return syncs_until_failure;
   return strcmp(name, "refused semaphores") == 0 ? refused : -1;
 }
 
 void like_macos_refuse(long count) { refusals_due = count; }
 
-void like_macos_fail_sync(void) { fails_sync = true; }
+void like_macos_fail_sync(long nth, long code) {
+  sync_errno = code;
+  syncs_until_failure = nth;
+}
 
 static int fail(int code) {
   errno = code;
@@ -82,12 +86,27 @@ static long queue_sync(void) {
   }
 }
 
-int fdatasync(int file) {
-  (void)file;
-  if (atomic_exchange(&fails_sync, false)) return fail(EIO);
+static int full_sync(void) {
+  if (--syncs_until_failure == 0) return fail(sync_errno);
   full_syncs += 1;
   cached_writes = 0;
   usleep(is_serial ? queue_sync() : sync_ms * 1000);
+  return 0;
+}
+
+int fcntl(int file, int command, ...) {
+  if (command == F_FULLFSYNC) return full_sync();
+  va_list rest;
+  va_start(rest, command);
+  void *argument = va_arg(rest, void *);
+  va_end(rest);
+  return syscall(SYS_fcntl, file, command, argument);
+}
+
+/* libuv and LMDB follow a failed full sync with weaker ones, which succeed. */
+int fdatasync(int file) {
+  (void)file;
+  full_sync();
   return 0;
 }
 

@@ -74,6 +74,17 @@ testInImitation('the members of a quorum share one flush for each put, and a pau
 
 testInImitation('a shared flush that fails is reported, and does not fail a later sync', run => run('failedFlush'));
 
+testInImitation('the failure of any full sync of a start, a write, a snapshot or a restore is reported', async run => {
+  for (const scenario of ['failedFirstStart', 'failedLaterStart', 'failedSnapshot', 'failedRestore'])
+    await run(scenario);
+});
+
+testInImitation('a host in a worker thread reports the failure of any full sync', run => run('failuresInWorker'));
+
+testInImitation('a commit succeeds if the file system lacks the full sync, or a signal interrupts it', run =>
+  run('missingFullSync'),
+);
+
 testInImitation('a port that is held on a wildcard address counts as in use, although it could be bound', run =>
   run('ports'),
 );

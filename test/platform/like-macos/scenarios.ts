@@ -5,23 +5,25 @@
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFileSync, statSync } from 'node:fs';
+import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
+import { constants } from 'node:os';
 import { join } from 'node:path';
-import { isMainThread, Worker, workerData } from 'node:worker_threads';
+import { Worker, workerData } from 'node:worker_threads';
 import koffi from 'koffi';
-import { startCluster } from 'kvorum';
+import { type ClusterOptions, startCluster } from 'kvorum';
 import { open } from 'lmdb';
 import { chooseDisk, lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
 import { LmdbEnvironment } from '../../../src/member/store/lmdb-environment.js';
 import { lockFileIn } from '../../../src/member/store/lock-file.js';
 import type { MemberBoot } from '../../../src/transport/control.js';
 import { SharedFlush } from '../../../src/transport/shared-flush.js';
+import { eventually } from '../../support/wait.js';
 
 const imitation = koffi.load(null);
 const count = imitation.func('long like_macos_count(const char *name)');
 const refuseNext = imitation.func('void like_macos_refuse(long count)');
-const failNextSync = imitation.func('void like_macos_fail_sync()');
+const failSync = imitation.func('void like_macos_fail_sync(long nth, long code)');
 
 const KEY = Uint8Array.of(1);
 const END = Uint8Array.of(2);
@@ -41,6 +43,36 @@ async function writeToClusters(directories: readonly string[]): Promise<void> {
     for (let at = 0; at < 20; at += 1) await cluster.client().put('key', `${at}`.padEnd(20_000));
   };
   await Promise.all(directories.map(writeTo));
+}
+
+/**
+ * Repeats `operation`, with a failure of its first full sync, then of its second, and so on. It must reject with the
+ * error, or resolve with whether the failure has occurred and was logged.
+ */
+async function failEachSync(name: string, operation: (nth: number) => Promise<boolean>): Promise<void> {
+  for (let nth = 1; ; nth += 1) {
+    failSync(nth, constants.errno.EIO);
+    const hasFailed = await operation(nth).catch(error => (/EIO/.test(error.message) ? true : Promise.reject(error)));
+    if (hasFailed) continue;
+    assert.ok(nth > 1, name);
+    return console.log(`${name}: ${nth - 1} syncs`);
+  }
+}
+
+/** Cancels the failure of a sync, and returns whether it has occurred. */
+function endFailure(): boolean {
+  const hasOccurred = count('syncs until failure') <= 0;
+  failSync(0, 0);
+  return hasOccurred;
+}
+
+/** Starts a durable cluster, and writes to it. Returns whether a sync has failed, once the log has that error. */
+async function startAndWrite(options: ClusterOptions & { readonly dataDir: string }): Promise<boolean> {
+  const log = `${options.dataDir}.log`;
+  writeFileSync(log, '');
+  await using cluster = await startCluster({ members: 1, logLevel: 'warn', logOutputs: [log], ...options });
+  await Promise.allSettled([cluster.client().put('key', 'value')]);
+  return endFailure() && (await eventually(() => readFileSync(log, 'utf8').includes('EIO')));
 }
 
 const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
@@ -173,10 +205,56 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
       false,
     );
     const handle = files.open(`${directory}.file`, true);
-    failNextSync();
+    failSync(1, constants.errno.EIO);
     assert.throws(() => files.datasync(handle), { code: 'EIO' });
     files.datasync(handle);
     assert.deepEqual([count('plain syncs'), count('full syncs')], [2, 1]);
+  },
+
+  async failedFirstStart(directory) {
+    mkdirSync(directory, { recursive: true });
+    await failEachSync('a first start', nth => startAndWrite({ dataDir: join(directory, `new-${nth}`) }));
+  },
+
+  async failedLaterStart(directory) {
+    const dataDir = join(directory, 'existing');
+    await (await startCluster({ members: 1, dataDir, logLevel: 'error' })).close();
+    await failEachSync('a later start', () => startAndWrite({ dataDir }));
+  },
+
+  async failedSnapshot(directory) {
+    await using source = await startCluster({ members: 1, logLevel: 'fatal' });
+    await failEachSync('a snapshot', async () => {
+      await source.snapshot(`${directory}.db`);
+      assert.equal(endFailure(), false);
+      return false;
+    });
+  },
+
+  /** Follows `failedSnapshot`. */
+  async failedRestore(directory) {
+    const fromSnapshot = `${directory}.db`;
+    await failEachSync('a restore', nth => startAndWrite({ dataDir: `${directory}-${nth}`, fromSnapshot }));
+  },
+
+  async failuresInWorker(directory) {
+    for (const name of ['failedLaterStart', 'failedSnapshot']) {
+      await once(new Worker(import.meta.filename, { argv: [name, directory] }), 'exit');
+    }
+  },
+
+  async missingFullSync(directory) {
+    mkdirSync(directory);
+    const store = openStore(directory);
+    for (const code of ['ENOTSUP', 'ENOTTY', 'EINVAL', 'EINTR'] as const) {
+      // LMDB makes the first sync of a commit, and kvorum the second.
+      for (const nth of [1, 2]) {
+        failSync(nth, constants.errno[code]);
+        put(store, nth);
+        assert.ok(count('syncs until failure') <= 0);
+      }
+    }
+    await store.close();
   },
 
   async ports() {
@@ -201,5 +279,5 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
   },
 };
 
-if (isMainThread) await SCENARIOS[process.argv[2]!]!(process.argv[3]!);
+if (workerData == null) await SCENARIOS[process.argv[2]!]!(process.argv[3]!);
 else await writeToClusters([workerData]);
