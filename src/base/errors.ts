@@ -128,7 +128,8 @@ export function argumentError(
  * alone can take more than the ten frames that V8 records by default.
  */
 function raiseStackLimit(): () => void {
-  const { stackTraceLimit } = Error;
+  // The console's types do not declare the property.
+  const stackTraceLimit: number = Reflect.get(Error, 'stackTraceLimit');
   // An assignment would throw under --frozen-intrinsics.
   Reflect.set(Error, 'stackTraceLimit', STACK_LIMIT_FACTOR * stackTraceLimit);
   return () => Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
