@@ -65,6 +65,14 @@ const REQUESTS: Record<string, (client: EtcdClient, leader: EtcdClient, name: st
     assert.ok((await client.leases()).includes(id));
     await client.leaseRevoke(id);
   },
+  async 'keep-alives and TTLs'(client, leader) {
+    const { id } = await leader.leaseGrant(TTL);
+    assert.equal((await client.leaseTimeToLive(id))?.grantedTtlSeconds, TTL.ttlSeconds);
+    await new Promise((resolve, reject) => {
+      const stream = client.channel.stream(Method.LeaseKeepAlive, { message: resolve, end: reject }, {});
+      stream.send(encode('etcdserverpb.LeaseKeepAliveRequest', { ID: id }));
+    });
+  },
   async locks(client, _leader, name) {
     await (await client.lock(name, TTL)).unlock();
   },

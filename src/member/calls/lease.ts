@@ -248,7 +248,8 @@ export class LeaseCalls {
       if (payload.length !== round.length * 8) onLost();
       else this.#completeRound((_renewal, at) => ttls.getBigInt64(at * 8, true));
     };
-    const caller = { onResponse, onError: () => this.#onNotLeader(onLost), onLost };
+    const isWaiting = (): boolean => round.some(isStreamOpen);
+    const caller = { onResponse, onError: () => this.#onNotLeader(onLost), onLost, isWaiting };
     calls.call(leader, Method.LeaseKeepAlive, new Uint8Array(ids.buffer), caller, this.#nowMs);
   }
 
@@ -282,7 +283,7 @@ export class LeaseCalls {
       this.#respondAsLeader(Method.LeaseTimeToLive, request.payload, onResponse, onError);
       return;
     }
-    const caller = { onResponse, onError, onLost };
+    const caller = { onResponse, onError, onLost, isWaiting: () => !request.call.closed };
     calls.call(open.raft.leader, Method.LeaseTimeToLive, request.payload, caller, this.#nowMs);
   }
 

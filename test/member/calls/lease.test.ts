@@ -198,11 +198,12 @@ test('a follower retries a lost renewal round in order, before later renewals', 
   fixture.turn(10);
   assert.deepEqual(fixture.sent.map(requestedIds), [[5n, 6n]], 'one round at a time');
   fixture.turn(CALL_TIMEOUT_MS);
-  assert.deepEqual(fixture.sent.map(requestedIds).at(-1), [5n, 6n, 7n]);
-  const [lost] = fixture.sent as [SentCall];
-  fixture.calls.reply(lost.to, lost.id, 0, new Uint8Array(16));
-  assert.deepEqual(fixture.takeResponses(), [], 'a response after the timeout must be ignored');
-  fixture.respond(60n, 0n, 30n);
+  const [first, copy] = fixture.sent as [SentCall, SentCall];
+  assert.deepEqual(copy, first, 'a response to either request must count');
+  fixture.respond(60n, 0n);
+  fixture.turn(CALL_TIMEOUT_MS + 1);
+  fixture.calls.reply(copy.to, copy.id, 0, new Uint8Array(16));
+  fixture.respond(30n);
   assert.deepEqual(fixture.takeResponses(), ['1: 5=60', '1: 6=0', '1: 7=30']);
   fixture.clients.get(1)?.handler?.halfClose?.();
   assert.deepEqual(fixture.takeResponses(), ['1: end']);
