@@ -84,6 +84,8 @@ export async function runTrial(
   showProgress('starting the cluster');
   await using workspace = new Workspace('drill');
   await using cluster = await Cluster.start(resolveOptions(drill.options));
+  // An ephemeral cluster has no record yet.
+  await cluster.host.recorder.open();
   const lab = drill.wantsLab ? await (await import('../start/lab.js')).serveLabForTests(cluster) : undefined;
   // The reservation is a UDP socket, which would keep a DNS server from using the port.
   const { port, release } = await reserveFreePort();

@@ -126,7 +126,7 @@ export class Host {
     });
     this.membership = membership;
     this.members = membership.members;
-    this.recorder = new Recorder(resources, membership, remote?.crlFile);
+    this.recorder = new Recorder(resources, membership, remote?.tls);
     this.damage = new DamageReport(membership, directory);
     this.controls = new ClusterControls({
       clock: realClock,

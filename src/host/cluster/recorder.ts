@@ -9,6 +9,8 @@ import { threadId } from 'node:worker_threads';
 import type { Logger } from 'pino';
 import type { PortReservation } from '../../runtime/port-reservation.js';
 import { parseClientUrl, urlOf } from '../config/listen-address.js';
+import type { PeerTlsOptions } from '../config/peer-tls-options.js';
+import { listRestrictions } from '../config/restrictions.js';
 import type { DataDirectory } from '../data/directory.js';
 import { describeFileError, type FileContent, toRealPath, writePrivateFile } from '../data/files.js';
 import { identifyThisProcess } from '../data/process-identity.js';
@@ -24,20 +26,18 @@ export class Recorder {
   readonly #directory: DataDirectory;
   readonly #membership: MembershipManager;
   /** The parts of the record that never change. */
-  readonly #fixed: Pick<RunningRecord, 'startedBy' | 'tls' | 'crlFiles'>;
+  readonly #fixed: Pick<RunningRecord, 'startedBy' | 'tls' | 'restrictions'>;
   readonly #logger: Logger;
   #state: 'new' | 'open' | 'closed' = 'new';
   #reservation: PortReservation | undefined;
   #labUrl: string | undefined;
   #isServing = false;
 
-  /** `peerCrlFile` is the revocation list of remote peers. */
-  constructor(resources: Resources, membership: MembershipManager, peerCrlFile: string | undefined) {
+  constructor(resources: Resources, membership: MembershipManager, peerTls: PeerTlsOptions | undefined) {
     const { options, startedBy, directory, tls, logger } = resources;
-    const crlFiles = [options.tls?.clientCrlFile, peerCrlFile].flatMap(path => (path ? [resolve(path)] : []));
     this.#directory = directory;
     this.#membership = membership;
-    this.#fixed = { startedBy, tls: tls?.clientFiles, crlFiles };
+    this.#fixed = { startedBy, tls: tls?.clientFiles, restrictions: listRestrictions(options, peerTls) };
     this.#logger = logger;
   }
 

@@ -4,6 +4,7 @@
  */
 import type { Logger } from 'pino';
 import type { DoorbellBuffer } from '../../transport/doorbell.js';
+import type { PeerTlsOptions } from '../config/peer-tls-options.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { NewCluster } from '../data/restore.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
@@ -26,8 +27,7 @@ export interface LocalMember {
 export interface RemoteMembers {
   /** The cluster that the options would create. */
   readonly initial: NewCluster;
-  /** The list of revoked peer certificates. */
-  readonly crlFile: string | undefined;
+  readonly tls: PeerTlsOptions;
   /** Resolves when the local member is ready. Like etcd, it waits for a majority without a limit. */
   readonly ready: Promise<void>;
   /** Finds the local member's identity, and writes the description of a new directory. Rejects with StartError. */

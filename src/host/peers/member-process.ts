@@ -69,10 +69,6 @@ export class MemberProcess implements RemoteMembers {
     return this.#options.tls;
   }
 
-  get crlFile(): string | undefined {
-    return this.#options.tls?.crlFile;
-  }
-
   async bootstrap(
     directory: DataDirectory,
     { settings, initialMembers }: ResolvedOptions,
