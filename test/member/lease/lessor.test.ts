@@ -100,6 +100,7 @@ test('timeToLive rounds down, and returns -1 from one second after the expiry', 
   ] as const;
   for (const [nowMs, remainingSeconds] of cases) {
     lessor.advance(nowMs);
+    lessor.confirmExpiries(nowMs);
     assert.deepEqual(lessor.timeToLive(5n), { remainingSeconds, grantedSeconds: 10, slots: [40] });
   }
   assert.equal(lessor.timeToLive(6n), undefined);

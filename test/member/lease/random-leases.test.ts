@@ -149,7 +149,8 @@ class Run {
   #advanceTime(): void {
     this.#nowMs += this.#prng.nextBelow(4) === 0 ? this.#prng.nextBelow(6_000) : 500 + this.#prng.nextBelow(900);
     const { lessor } = this.#subject.applier;
-    this.#subject.applier.lessor.advance(this.#nowMs);
+    lessor.advance(this.#nowMs);
+    lessor.confirmExpiries(this.#nowMs);
     const isScanDue = this.#nowMs - this.#lastScanMs >= SCAN_INTERVAL_MS;
     const expected = [...this.#leases]
       .filter(([id, { expiryMs }]) => (this.#revocationProposedMs.get(id) ?? expiryMs - 3_000) + 3_000 <= this.#nowMs)
