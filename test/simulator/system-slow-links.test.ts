@@ -68,10 +68,13 @@ const REQUESTS: Record<string, (client: EtcdClient, leader: EtcdClient, name: st
   async 'keep-alives and TTLs'(client, leader) {
     const { id } = await leader.leaseGrant(TTL);
     assert.equal((await client.leaseTimeToLive(id))?.grantedTtlSeconds, TTL.ttlSeconds);
-    await new Promise((resolve, reject) => {
-      const stream = client.channel.stream(Method.LeaseKeepAlive, { message: resolve, end: reject }, {});
-      stream.send(encode('etcdserverpb.LeaseKeepAliveRequest', { ID: id }));
-    });
+    const renew = (): Promise<unknown> =>
+      new Promise((resolve, reject) => {
+        const stream = client.channel.stream(Method.LeaseKeepAlive, { message: resolve, end: reject }, {});
+        stream.send(encode('etcdserverpb.LeaseKeepAliveRequest', { ID: id }));
+      });
+    // The second renewal arrives during the round of the first.
+    await Promise.all([renew(), client.status().then(renew)]);
   },
   async locks(client, _leader, name) {
     await (await client.lock(name, TTL)).unlock();

@@ -64,7 +64,7 @@ interface Renewal {
   readonly leaseId: bigint;
   /** The lease that the client no longer keeps alive, or 0. It takes effect in order with the stream's renewals. */
   readonly releasedId: bigint;
-  readonly startedMs: number;
+  startedMs: number;
 }
 
 interface KeepAliveCalls {
@@ -364,6 +364,9 @@ export class LeaseCalls {
       else stream.leases.untilMs.set(leaseId, this.#nowMs + Number(ttlSeconds) * 1_000);
       stream.respond(this.#keepAliveResponse(leaseId, ttlSeconds));
     });
+    // The wait for this round does not count: on a slow link, two rounds can exceed the request timeout.
+    for (const renewal of this.#queue)
+      if (renewal.stream.notBeforeMs < renewal.startedMs) renewal.startedMs = this.#nowMs;
     this.#queue = [...retries, ...this.#queue];
   }
 
