@@ -4,6 +4,7 @@ import { describeSpace } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
+import { ETCDCTL_DEFAULTS } from '../connect/etcdctl-server.js';
 import {
   type ConnectionValues,
   connectionFlags,
@@ -28,7 +29,7 @@ const flags = {
   'command-timeout': {
     kind: 'duration',
     min: 1,
-    default: 2_000,
+    default: ETCDCTL_DEFAULTS.commandMs,
     variable: 'ETCDCTL_COMMAND_TIMEOUT',
     help: 'how long to wait for a member',
   },
