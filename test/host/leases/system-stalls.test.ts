@@ -22,7 +22,11 @@ function blockThread(ms: number): void {
 
 /** Starts a thread with a renewal for lease 7. Returns functions that have it sent, and that read its TTL. */
 async function startRenewer(t: TestContext, cluster: Cluster) {
-  const workerData: RenewerData = { endpoint: followerOf(cluster).endpoint, ttlSeconds: TTL_SECONDS, sent: new Int32Array(new SharedArrayBuffer(4)) };
+  const workerData: RenewerData = {
+    endpoint: followerOf(cluster).endpoint,
+    ttlSeconds: TTL_SECONDS,
+    sent: new Int32Array(new SharedArrayBuffer(4)),
+  };
   const worker = new Worker(new URL('renewer.worker.js', import.meta.url), { workerData });
   t.after(() => worker.terminate());
   const readTtl = async (): Promise<number> => (await withDeadline(once(worker, 'message'), 'a response'))[0];
@@ -49,16 +53,30 @@ test('a program that blocks the host loses its leases, while the waiting renewal
       return [(await write).succeeded, await read];
     };
   };
-  const [fencedWrites] = await Promise.all([Promise.all([cluster.client(), remote].map(hold)), raw.grant(8n, TTL_SECONDS)]);
+  const [fencedWrites] = await Promise.all([
+    Promise.all([cluster.client(), remote].map(hold)),
+    raw.grant(8n, TTL_SECONDS),
+  ]);
   // Its first renewal is the last thing that happens before the block.
   const { id } = await cluster.client().lease({ ttlSeconds: TTL_SECONDS });
   renewer.renew();
   blockThread(BLOCK_MS);
-  const results = await Promise.all([Promise.all(fencedWrites.map(write => write())), rawRenewals.renew(8n), raw.timeToLive(id), renewer.readTtl()]);
+  const results = await Promise.all([
+    Promise.all(fencedWrites.map(write => write())),
+    rawRenewals.renew(8n),
+    raw.timeToLive(id),
+    renewer.readTtl(),
+  ]);
   const [fenced, lateTtl, { grantedSeconds }, waitingTtl] = results;
-  assert.deepEqual(fenced, [[false, undefined], [false, undefined]]);
+  assert.deepEqual(fenced, [
+    [false, undefined],
+    [false, undefined],
+  ]);
   assert.deepEqual({ lateTtl, grantedSeconds, waitingTtl }, { lateTtl: 0, grantedSeconds: 0, waitingTtl: TTL_SECONDS });
-  await eventually(() => raw.list(), ids => ids.length === 0);
+  await eventually(
+    () => raw.list(),
+    ids => ids.length === 0,
+  );
 });
 
 test('an abandoned lease expires while the host is blocked nearly all the time', async t => {
