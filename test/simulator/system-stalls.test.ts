@@ -14,6 +14,7 @@ const TTL_MS = 5_000;
 const REVOCATION_MS = 200;
 /** Two election timeouts, the idle interval in which the fault began, and the votes. */
 const ELECTION_MS = 3_200;
+const OTHER_PROCESS: Peer = { address: '10.0.0.1', port: 1, commonName: undefined };
 
 /** Lets `members` begin a turn of `forMs`. */
 function beginTurns({ cluster }: LoadFixture, members: readonly SimulatedMember[], forMs: number): void {
@@ -142,12 +143,25 @@ test('a client in another process has a whole TTL after a response that a long t
     const { lessor } = fixture.leader.running!.state.applier;
     grant(fixture, 1n);
     fixture.wait(1_500);
-    const renewal = renew(follower, 1n, { address: '10.0.0.1', port: 1, commonName: undefined });
+    const renewal = renew(follower, 1n, OTHER_PROCESS);
     fixture.until(() => lessor.timesLeft().get(1n) === TTL_MS);
     beginTurns(fixture, [follower], 4_000);
     assert.ok(fixture.until(() => renewal.ttl === 5n) >= 4_000, 'the response has waited');
     const livedMs = fixture.until(() => listLeases(fixture).length === 0);
     assert.ok(livedMs >= TTL_MS && livedMs < TTL_MS + REVOCATION_MS, `${livedMs} ms`);
+  });
+});
+
+test('a delayed response keeps a lease only for that delay, if the clock is advanced to its expiry', () => {
+  withLoadFixture(fixture => {
+    const follower = fixture.followers[0]!;
+    grant(fixture, 1n);
+    beginTurns(fixture, [follower], 300);
+    const renewal = renew(follower, 1n, OTHER_PROCESS);
+    fixture.until(() => renewal.ttl === 5n);
+    fixture.cluster.clockOffset.add(TTL_MS);
+    fixture.cluster.requestTicks();
+    assert.ok(fixture.until(() => listLeases(fixture).length === 0) < 300 + REVOCATION_MS);
   });
 });
 

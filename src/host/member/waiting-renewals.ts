@@ -6,8 +6,9 @@
  * now. The renewal of any other client may have waited in its socket since the last query, after which the host read
  * all sockets.
  *
- * Many clients time their next renewal from the response. If a stall has delayed that response, the renewal therefore
- * counts as waiting for one more TTL. That does not apply on the host's thread, whose client may be the cause.
+ * Many clients time their next renewal from the response. If a stall has delayed that response, the lease may therefore
+ * exceed its expiry by that delay: for one TTL, it is listed with a renewal of that age. That does not apply on the
+ * host's thread, whose client may be the cause of the stall.
  */
 import { ProtoError } from '../../base/proto.js';
 import type { Clock } from '../../runtime/clock.js';
@@ -21,13 +22,12 @@ const RESPONSE_MS_MAX = 100;
 interface Renewal {
   readonly leaseId: bigint | undefined;
   readonly sentMs: number;
-  readonly arrivedMs: number;
 }
 
 interface Stream {
   readonly isOnOwnThread: boolean;
   /** Oldest first, which is the order of the responses. */
-  readonly renewals: Renewal[];
+  readonly renewals: (Renewal & { readonly arrivedMs: number })[];
   /** How many of `renewals` have a response. Removing each from a long array would take quadratic time. */
   responses: number;
 }
@@ -35,8 +35,8 @@ interface Stream {
 export class WaitingRenewals {
   readonly #clock: Clock;
   readonly #streams = new Map<number, Stream>();
-  /** The renewals with a delayed response, by lease, until its TTL has passed. */
-  readonly #delayed = new Map<bigint, Renewal & { readonly untilMs: number }>();
+  /** The last delayed response for each lease, until its TTL has passed. */
+  readonly #delayed = new Map<bigint, { readonly delayMs: number; readonly untilMs: number }>();
   /** The size of `#delayed` after its last pruning. */
   #prunedSize = 0;
   #queriedMs = 0;
@@ -70,9 +70,10 @@ export class WaitingRenewals {
       stream.responses = 0;
     }
     const nowMs = this.#clock.nowMs();
-    if (stream.isOnOwnThread || nowMs - renewal.arrivedMs <= RESPONSE_MS_MAX) return;
+    const delayMs = nowMs - renewal.arrivedMs;
+    if (stream.isOnOwnThread || delayMs <= RESPONSE_MS_MAX) return;
     const { ID, TTL } = decode('etcdserverpb.LeaseKeepAliveResponse', response);
-    this.#delayed.set(ID, { ...renewal, leaseId: ID, untilMs: nowMs + Number(TTL) * 1_000 });
+    this.#delayed.set(ID, { delayMs, untilMs: nowMs + Number(TTL) * 1_000 });
     if (this.#delayed.size > 2 * this.#prunedSize) this.#prune();
   }
 
@@ -89,7 +90,8 @@ export class WaitingRenewals {
     this.#queriedMs = queriedMs;
     this.#prune();
     const waiting = [...this.#streams.values()].flatMap(({ renewals, responses }) => renewals.slice(responses));
-    return [...waiting, ...this.#delayed.values()];
+    const delayed = [...this.#delayed].map(([leaseId, { delayMs }]) => ({ leaseId, sentMs: queriedMs - delayMs }));
+    return [...waiting, ...delayed];
   }
 
   #prune(): void {

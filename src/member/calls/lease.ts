@@ -364,7 +364,8 @@ export class LeaseCalls {
       else stream.leases.untilMs.set(leaseId, this.#nowMs + Number(ttlSeconds) * 1_000);
       stream.respond(this.#keepAliveResponse(leaseId, ttlSeconds));
     });
-    // The wait for this round does not count: on a slow link, two rounds can exceed the request timeout.
+    // The wait for this round does not count: on a slow link, two rounds can exceed the request timeout. A renewal
+    // that is being retried keeps its time.
     for (const renewal of this.#queue)
       if (renewal.stream.notBeforeMs < renewal.startedMs) renewal.startedMs = this.#nowMs;
     this.#queue = [...retries, ...this.#queue];
