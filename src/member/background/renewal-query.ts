@@ -56,7 +56,8 @@ export class RenewalQuery {
     const remotePeers = peers.listConnectedRemotePeers();
     let missing = 1 + remotePeers.length;
     const count = (): void => {
-      if (--missing === 0) this.#result = { untilMs, sentMs };
+      missing -= 1;
+      if (missing === 0) this.#result = { untilMs, sentMs };
     };
     const add = ({ ids, ages_ms }: Message<'kvorumpb.WaitingRenewals'>): void => {
       ids.forEach((id, at) => {
