@@ -9,7 +9,7 @@ import { Cells } from './cells.js';
 export class ClockOffset {
   readonly #cells: Cells;
 
-  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(8)) {
+  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(16)) {
     this.#cells = new Cells(buffer);
   }
 
@@ -19,6 +19,15 @@ export class ClockOffset {
 
   get ms(): number {
     return this.#cells.get(0);
+  }
+
+  /** Whether leases do not age, because `advance` waits for their clients. Only the host sets it. */
+  get isPaused(): boolean {
+    return this.#cells.get(1) === 1;
+  }
+
+  set isPaused(isPaused: boolean) {
+    this.#cells.set(1, Number(isPaused));
   }
 
   add(durationMs: number): void {

@@ -28,10 +28,11 @@ export interface Origin {
 
 /** `grpc-timeout` has at most eight digits. */
 const TIMEOUT_VALUE_MAX = 99_999_999;
-const LEASE_SERVICE_PATH = '/etcdserverpb.Lease/';
+const LEASE_GRANT_PATH = '/etcdserverpb.Lease/LeaseGrant';
 
 const REQUIRE_LEADER = createConstantSet({ hasleader: 'true' });
 const INTERNAL = createConstantSet({ [INTERNAL_METADATA]: 'true' });
+const PROMPT_RENEWALS = createConstantSet({ [PROMPT_RENEWALS_METADATA]: 'true' });
 const REVISION_FIRST = createConstantSet({ [REVISION_FIRST_METADATA]: 'true' });
 
 export class RequestHeaders {
@@ -52,6 +53,7 @@ export class RequestHeaders {
     }
     if (requireLeader === true) sets.push(REQUIRE_LEADER);
     if (this.#origin.isInternal === true || hints?.isInternal === true) sets.push(INTERNAL);
+    if (hints?.renewsPromptly === true || path === LEASE_GRANT_PATH) sets.push(PROMPT_RENEWALS);
     if (hints?.wantsRevisionFirst === true) sets.push(REVISION_FIRST);
     if (hints?.lockName !== undefined) sets.push(new HeaderSet([[LOCK_NAME_METADATA, encodeLockName(hints.lockName)]]));
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
@@ -67,7 +69,6 @@ export class RequestHeaders {
       ':authority': this.#origin.authority,
       'content-type': 'application/grpc',
       te: 'trailers',
-      ...(path.startsWith(LEASE_SERVICE_PATH) && { [PROMPT_RENEWALS_METADATA]: 'true' }),
     });
     this.#byPath.set(path, set);
     return set;

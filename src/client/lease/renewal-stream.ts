@@ -26,7 +26,7 @@ export class RenewalStream {
     this.#stream = channel.stream(
       Method.LeaseKeepAlive,
       { message: bytes => listener.response(this.#read(bytes)), end: error => listener.end(error) },
-      { requireLeader: true, failover },
+      { requireLeader: true, failover, hints: { renewsPromptly: true } },
     );
   }
 

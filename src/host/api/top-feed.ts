@@ -91,7 +91,7 @@ async function readClients(interceptor: Interceptor, reader: TraceReader, signal
   return {
     counts: countByClient(
       watches,
-      leases.map(id => interceptor.findLeaseOwner(id)),
+      leases.map(id => interceptor.renewals.leases.entries.get(id)?.owner),
     ),
   };
 }

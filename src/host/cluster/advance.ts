@@ -3,17 +3,18 @@
  * each step (member/calls/host-requests.ts); the host sends it the leases that the clients of the other members keep alive.
  * Before the first step, third-party clients have to show which leases they keep alive (renewal-check.ts).
  *
+ * Invariant: leases do not age while the call waits for clients.
  * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
  * still in a socket buffer.
  */
 
 import { invalidOption } from '../../base/start-error.js';
 import type { LeaseHolder } from '../../client/channel.js';
+import { ClosedError } from '../../client/client.js';
 import { nextRound, sleep } from '../../runtime/clock.js';
-import { poll } from '../../runtime/retry.js';
 import { anyOf, arrayOf, BOOLEAN, BYTES, ID, NUMBER } from '../../runtime/value-rules.js';
 import { checkOptionsArgument, nullableRules } from '../arguments.js';
-import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
+import { ExpiryReports } from './expiry-reports.js';
 import type { HostRequest, HostRequests, HostResponse } from './host-requests.js';
 import type { HostedCluster, HostedMember } from './hosted-cluster.js';
 import { createUndecidedError, findNamedLeases, type LeaseNames, type NamedLeases } from './named-leases.js';
@@ -36,8 +37,6 @@ const SECONDS_MAX = 3_155_760_000;
 const ROUND_TRIP_MS_MAX = 1_000;
 /** How long clients are given to reopen their keep-alive streams after a member was lost. */
 const RECONNECT_MS = 200;
-/** How often the leader is asked whether the renewals of third-party clients have arrived. */
-const RENEWAL_POLL_MS = 25;
 
 const LEASE_NAMES = arrayOf('keys or lease ids (bigints)', anyOf('a key or a lease id', BYTES, ID));
 const ADVANCE_OPTIONS = nullableRules<AdvanceOptions>({
@@ -54,12 +53,14 @@ export class ClusterClock<Member extends HostedMember> {
   readonly leaseHolders = new Set<LeaseHolder>();
   readonly #requests: HostRequests<Member>;
   readonly #cluster: HostedCluster<Member>;
+  readonly #reports: ExpiryReports;
   /** Whether a fault may have kept a lease holder from learning what the last `advance` did. */
   #isReportPending = false;
 
   constructor(requests: HostRequests<Member>, cluster: HostedCluster<Member>) {
     this.#requests = requests;
     this.#cluster = cluster;
+    this.#reports = new ExpiryReports(cluster.interceptor.renewals.leases, () => requests.topology.listReachable());
   }
 
   async advance(options = {} as AdvanceOptions): Promise<AdvanceResult> {
@@ -92,7 +93,7 @@ export class ClusterClock<Member extends HostedMember> {
   /** Repeats the report of the last `advance` for the lease holders that a rule had cut off. Does not wait. */
   resendReport(): void {
     if (this.#isReportPending) for (const member of this.#members) this.#requests.post(member, reportRequestOf(member));
-    this.#cluster.thirdPartyLeases?.reportExpired();
+    this.#reports.send();
   }
 
   /** Waits until every lease holder has the report of the last `advance`. The cluster must have no faults. */
@@ -114,14 +115,19 @@ export class ClusterClock<Member extends HostedMember> {
   }
 
   async #jump(jump: Jump, movesClients: boolean): Promise<AdvanceResult> {
-    const { clock, clockOffset, thirdPartyLeases } = this.#cluster;
+    const { clock, clockOffset } = this.#cluster;
     const expired: bigint[] = [];
     const keptAlive = new Set<bigint>();
     let settledFor: Member | undefined;
     const settle = async (leader: Member): Promise<void> => {
       if (leader === settledFor) return;
-      await this.#settleClients(leader);
-      if (thirdPartyLeases !== undefined) await this.#awaitRenewals(thirdPartyLeases, leader, jump);
+      clockOffset.isPaused = true;
+      try {
+        await this.#settleClients(leader);
+        await this.#awaitRenewals(leader, jump);
+      } finally {
+        clockOffset.isPaused = false;
+      }
       settledFor = leader;
     };
     // The clients first, because in real time a holder also gives up before its lease expires and a successor begins.
@@ -136,7 +142,7 @@ export class ClusterClock<Member extends HostedMember> {
         expired.push(id);
         keptAlive.delete(id);
       }
-      thirdPartyLeases?.noteExpired(step.expired);
+      this.#reports.add(step.expired);
       if (step.wait_ms > 0n) await sleep(clock, Number(step.wait_ms));
     }
     this.#isReportPending = true;
@@ -152,7 +158,8 @@ export class ClusterClock<Member extends HostedMember> {
       await settle(leader);
       return await this.#listKeptAlive(this.#requests.topology.connectedTo(leader));
     });
-    for (const id of [...keptAlive, ...listKeptByHost(jump)]) unrenewed.delete(id);
+    for (const id of [...keptAlive, ...jump.keep, ...(jump.renewals?.listSurvivors().renewed ?? [])])
+      unrenewed.delete(id);
     for (const id of jump.expire) unrenewed.add(id);
     for (const holder of holders) holder.advance(jump.untilMs - jump.fromMs, unrenewed);
     jump.hasMovedClients = holders.length > 0;
@@ -168,33 +175,26 @@ export class ClusterClock<Member extends HostedMember> {
       if (expired.length > 0) await this.#roundTrip([member]);
     });
     for (const member of this.#members) if (!reached.includes(member)) requests.post(member, reportRequestOf(member));
-    if (this.#cluster.thirdPartyLeases?.reportExpired() === true) await this.#roundTrip(reached);
+    if (this.#reports.send()) await this.#roundTrip(reached);
   }
 
   /** Waits until third-party clients have shown which leases they keep alive. Rejects with StartError if they do not. */
-  async #awaitRenewals(thirdPartyLeases: ThirdPartyLeases, leader: Member, jump: Jump): Promise<void> {
-    const { clock } = this.#cluster;
+  async #awaitRenewals(leader: Member, jump: Jump): Promise<void> {
+    const { clock, interceptor } = this.#cluster;
     const requests = this.#requests;
-    const renewals = new RenewalCheck(clock, thirdPartyLeases);
+    const { leases } = interceptor.renewals;
+    const listConnected = (): string[] => requests.topology.connectedTo(leader).map(({ name }) => name);
+    const renewals = new RenewalCheck(clock, interceptor.renewals, listConnected);
     jump.renewals = renewals;
-    if (thirdPartyLeases.isUnused) return;
-    const listExpiring = async (untilMs: number): Promise<bigint[]> =>
-      (await this.#step(leader, { ...jump, untilMs }, true)).expired.filter(id => !jump.expire.has(id));
-    const due = new Set(await listExpiring(jump.untilMs));
-    const listUndecided = async (): Promise<bigint[] | undefined> => {
-      const unrenewed = await listExpiring(Number.MAX_SAFE_INTEGER);
-      if (unrenewed.length === 0) return [];
-      const connected = requests.topology.connectedTo(leader);
+    if (!leases.hasThirdParties && leases.renewers.size === 0) return;
+    const due = (await this.#step(leader, jump, true)).expired.filter(id => !jump.expire.has(id));
+    const undecided = await renewals.waitForVerdicts(due, () => {
+      if (this.#cluster.isClosed()) throw new ClosedError();
+      const connected = listConnected();
       // A paused member ends no stream, however much time passes.
-      for (const member of this.#members) {
-        if (!connected.includes(member) && !member.paused) thirdPartyLeases.failOver(member.name);
-      }
-      if (renewals.poll(unrenewed, due) === undefined) return undefined;
-      // A renewal may still be in a socket.
-      await this.#roundTrip(connected);
-      return renewals.poll(unrenewed, due);
-    };
-    const undecided = (await poll(clock, listUndecided, { delayMs: RENEWAL_POLL_MS })) ?? [];
+      const cutOff = this.#members.flatMap(({ name, paused }) => (paused || connected.includes(name) ? [] : [name]));
+      for (const { member, stream } of leases.renewers) if (cutOff.includes(member)) stream?.failOver();
+    });
     if (undecided.length === 0) return;
     throw await createUndecidedError(requests.clientOf(leader), undecided, requests.timeoutOf(leader));
   }
@@ -221,9 +221,11 @@ export class ClusterClock<Member extends HostedMember> {
   async #step(leader: Member, jump: Jump, isDryRun = false): Promise<HostResponse> {
     const followers = this.#requests.topology.connectedTo(leader).filter(member => member !== leader);
     const held = await this.#listKeptAlive(followers);
+    const { renewed = [], deferred = [] } = jump.renewals?.listSurvivors() ?? {};
     const pass = {
       until_ms: jump.untilMs,
-      held: [...held, ...listKeptByHost(jump)],
+      held: [...held, ...jump.keep, ...renewed],
+      deferred,
       ...(jump.expire.size > 0 && { unrenewed: [...jump.expire], from_ms: jump.fromMs }),
       is_dry_run: isDryRun,
     };
@@ -244,13 +246,8 @@ export class ClusterClock<Member extends HostedMember> {
    * a rule blocks, and those of third-party clients.
    */
   #ignoredStreamsOf({ handle: { port } }: Member): HostRequest {
-    const thirdParty = this.#cluster.thirdPartyLeases === undefined ? [] : port.thirdPartyStreams();
-    return { cut_streams: [...port.cutStreams(), ...port.stalledStreams(), ...thirdParty].map(BigInt) };
+    return { cut_streams: [...port.cutStreams(), ...port.stalledStreams(), ...port.thirdPartyStreams()].map(BigInt) };
   }
-}
-
-function listKeptByHost({ keep, renewals }: Jump): bigint[] {
-  return [...keep, ...(renewals?.listKeptAlive() ?? [])];
 }
 
 /** A proxy that is cut holds the report by itself, but a rule holds only responses to requests. */

@@ -23,7 +23,6 @@ import { GrpcCode } from '../../wire/errors.js';
 import { formatInsecureListenerWarning } from '../config/connection-limits.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { inProcessClient } from '../endpoint/in-process.js';
-import { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import { Interceptor } from '../intercept/interceptor.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import { type BootConfig, MemberHandle } from '../member/handle.js';
@@ -93,9 +92,6 @@ export class Host {
   readonly #clockOffset = new ClockOffset();
   readonly #rejectedWrites = new RejectedWrites();
   readonly #sharedFlush = new SharedFlush();
-  readonly #thirdPartyLeases = new ThirdPartyLeases(realClock, (name): boolean =>
-    this.controls.topology.isReachable(name),
-  );
   readonly #stopTrackingConnections = trackOwnConnections();
   readonly #slowLog: SlowLog;
   readonly #ringReader: RingReader;
@@ -136,7 +132,6 @@ export class Host {
       electionTimeoutMs: options.settings.electionTimeoutMs,
       tokens: auth.tokens,
       interceptor: this.interceptor,
-      thirdPartyLeases: this.#thirdPartyLeases,
       record,
       listProxies: () => this.proxies.all,
       isClosed: () => this.closed,
@@ -300,7 +295,6 @@ export class Host {
       hosting: { has_process_per_member: this.#remote !== undefined, starts_added_members: options.startAddedMembers },
       interceptor: this.interceptor,
       slowLog: this.#slowLog,
-      thirdPartyLeases: this.#thirdPartyLeases,
       replaceMember: name => {
         damage.checkReplaceable(name);
         const target = this.controls.member(name);

@@ -6,7 +6,6 @@ import type { StatusCells } from '../../transport/control.js';
 import type { DiskFaultCells } from '../../transport/disk-faults.js';
 import type { Faults } from '../../transport/faults.js';
 import type { HostAuth } from '../auth/host-auth.js';
-import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import type { MemberPort } from '../member/port.js';
 import type { TestMember, TestProxy } from './test-cluster.js';
@@ -49,8 +48,6 @@ export interface HostedCluster<Member> {
   readonly electionTimeoutMs: number;
   readonly tokens: HostAuth['tokens'];
   readonly interceptor: Interceptor;
-  /** Absent in a simulation, which has only kvorum's clients. */
-  readonly thirdPartyLeases?: ThirdPartyLeases;
   /** Records what the user did to the cluster, for the report of a failed test. */
   readonly record: (event: string) => void;
   readonly listProxies: () => readonly TestProxy[];

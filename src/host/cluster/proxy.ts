@@ -157,6 +157,7 @@ export class RunningProxy implements ClusterProxy {
     this.#onClose();
     for (const listener of this.#listeners.values()) listener.close();
     for (const client of [...this.#clients]) client.close?.();
+    this.#link.isClosed = true;
     this.#link.reset();
   }
 

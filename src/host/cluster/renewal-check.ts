@@ -1,88 +1,123 @@
-/**
- * Finds out, for one `advance`, which leases third-party clients keep alive. The only evidence for that is a renewal that
- * arrives after the check has begun. Without one, a lease is:
- *
- * - abandoned if it has no usable stream, or if only clients that answer probes could renew it, and none has;
- * - undecided if another client has it on a usable stream, because that client may renew it on a timer of its own.
- */
+/** Collects, for one `advance`, the evidence of which leases third-party clients keep alive. lease-verdict.ts decides. */
 import type { Clock } from '../../runtime/clock.js';
-import { listSuccessors, type RenewedLease, type ThirdPartyLeases } from '../endpoint/third-party-leases.js';
-import type { ThirdPartyStream } from '../endpoint/third-party-stream.js';
+import { poll } from '../../runtime/retry.js';
+import type { Peer } from '../grpc/call.js';
+import type { Interceptor } from '../intercept/interceptor.js';
+import type { Renewal } from '../intercept/lease-table.js';
+import type { Renewer } from '../intercept/renewer.js';
+import { decideLease, type Evidence, type Verdict } from './lease-verdict.js';
 
-/** The interval at which Go's client and jetcd send renewals and reopen a stream, and half as much for delays. */
+/** The interval at which Go's client and jetcd send renewals, and half as much for delays. */
 const RENEWAL_ROUND_MS = 750;
-/** Time allowed for reopening a stream: three attempts, or gRPC's first backoff of a second and one attempt. */
-const REOPEN_MS = 2_000;
 /** Time allowed for a client's own timer. It covers a TTL of 10 s, and is below the default timeout of test runners. */
-const TIMER_MS = 4_000;
-/** The end of a check in which new streams keep being probed. */
-const CHECK_MS_MAX = 6_000;
-
-/** What is known about a lease without a renewal. `pending` becomes one of the others in time. */
-type Verdict = 'pending' | 'abandoned' | 'undecided';
+const WAIT_MS = 4_000;
+/** The end of a wait in which a stream that was reopened late is still being probed. */
+const WAIT_MS_MAX = 6_000;
+const POLL_MS = 25;
 
 export class RenewalCheck {
   readonly #clock: Clock;
-  readonly #leases: ThirdPartyLeases;
+  readonly #renewals: Interceptor['renewals'];
+  readonly #listReachable: () => readonly string[];
   readonly #startedMs: number;
   readonly #renewalCount: number;
-  readonly #probed = new Map<ThirdPartyStream, Set<bigint>>();
+  /** The streams that have ignored a probe, by lease. */
+  readonly #ignored = new Map<bigint, Set<Renewer>>();
+  /** The verdicts at the end of the wait. They hold unless later evidence decides otherwise. */
+  #verdicts = new Map<bigint, Verdict>();
 
-  constructor(clock: Clock, leases: ThirdPartyLeases) {
+  /** `listReachable` returns the names of the members that exchange messages with the leader. */
+  constructor(clock: Clock, renewals: Interceptor['renewals'], listReachable: () => readonly string[]) {
     this.#clock = clock;
-    this.#leases = leases;
+    this.#renewals = renewals;
+    this.#listReachable = listReachable;
     this.#startedMs = clock.nowMs();
-    this.#renewalCount = leases.renewalCount;
+    this.#renewalCount = renewals.leases.renewalCount;
   }
 
-  listKeptAlive(): bigint[] {
-    return this.#leases.listRenewedAfter(this.#renewalCount);
-  }
-
-  /**
-   * Probes the clients of the `listed` leases, and returns the undecided ones, or undefined while more evidence may
-   * arrive. `due` has the leases that would expire. The others need a verdict too: with less time left, the lease of a
-   * live client could expire before its next renewal.
-   */
-  poll(listed: readonly bigint[], due: ReadonlySet<bigint>): bigint[] | undefined {
-    // A renewal may have arrived since the leader made the list. The check would not wait for a probe of that lease, and
-    // a client that loses its stream while it has the probe's short TTL gives the lease up.
-    const keptAlive = new Set(this.listKeptAlive());
-    const unrenewed = listed.filter(id => !keptAlive.has(id));
-    const elapsedMs = this.#clock.nowMs() - this.#startedMs;
-    const streams = this.#leases.listUsableStreams();
-    const { isIncomplete, hasClients, brokenMs } = this.#leases;
-    const isReopening = this.#clock.nowMs() < brokenMs + REOPEN_MS;
-    const judge = (id: bigint): Verdict => {
-      const lease = this.#leases.find(id);
-      const verdict = lease === undefined ? 'abandoned' : this.#judge(id, lease, streams, elapsedMs);
-      if (verdict !== 'abandoned' || !due.has(id)) return verdict;
-      // A client may be about to send the first renewal, or may have lost it with its stream.
-      if ((hasClients || isReopening) && elapsedMs < RENEWAL_ROUND_MS) return 'pending';
-      return lease === undefined && isIncomplete ? 'undecided' : verdict;
+  /** Waits for the verdicts of the leases that would expire, and returns the undecided ones. `prepare` runs each round. */
+  waitForVerdicts(due: readonly bigint[], prepare: () => void): Promise<bigint[]> {
+    const { entries, renewers } = this.#renewals.leases;
+    const listUndecided = (): bigint[] | undefined => {
+      prepare();
+      const waitedMs = this.#clock.nowMs() - this.#startedMs;
+      const { verdicts, isProbing } = this.#decide(due, true);
+      this.#verdicts = verdicts;
+      const undecided = due.filter(id => verdicts.get(id) === 'undecided');
+      if (undecided.length > 0) return waitedMs < (isProbing ? WAIT_MS_MAX : WAIT_MS) ? undefined : undecided;
+      // A client may be about to send its first renewal, or to open the stream for it.
+      const hasStreams = [...renewers].some(each => !isBlocked(each));
+      const mayBegin = (id: bigint): boolean => hasStreams || mayBeConnected(entries.get(id)?.peer);
+      const isEarly = waitedMs < RENEWAL_ROUND_MS && due.some(id => verdicts.get(id) === 'abandoned' && mayBegin(id));
+      return isEarly ? undefined : [];
     };
-    const verdicts = unrenewed.map(judge);
-    if (verdicts.includes('pending') && elapsedMs < CHECK_MS_MAX) return undefined;
-    return unrenewed.filter((_, at) => verdicts[at] !== 'abandoned');
+    return poll(this.#clock, listUndecided, { delayMs: POLL_MS });
   }
 
-  #judge(id: bigint, lease: RenewedLease, usable: ReadonlySet<ThirdPartyStream>, elapsedMs: number): Verdict {
-    const renewers = [...lease.renewals.keys()];
-    const own = renewers.filter(stream => usable.has(stream));
-    const successors = listSuccessors(lease, usable);
-    const asked = [...own, ...successors.filter(({ isMultiplexed }) => isMultiplexed)];
-    for (const stream of asked) this.#probeOnce(stream, id, lease);
-    if (successors.some(({ isMultiplexed }) => !isMultiplexed)) return 'pending';
-    if (asked.some(stream => stream.isProbing(id))) return 'pending';
-    if (own.some(({ answersProbes }) => !answersProbes)) return elapsedMs < TIMER_MS ? 'pending' : 'undecided';
-    const mayReopen = renewers.some(({ isBroken, peer }) => isBroken && peer.proxy?.isCut !== true);
-    return mayReopen && elapsedMs < REOPEN_MS ? 'pending' : 'abandoned';
+  /** Returns the leases that the next step renews, and those whose verdict is deferred. */
+  listSurvivors(): Record<'renewed' | 'deferred', bigint[]> {
+    const survivors = { renewed: [] as bigint[], deferred: [] as bigint[] };
+    const { entries, hasThirdParties } = this.#renewals.leases;
+    const ids = hasThirdParties ? [...entries].flatMap(([id, { renewals }]) => (renewals ? [id] : [])) : [];
+    for (const [id, latest] of this.#decide(ids, false).verdicts) {
+      const verdict = latest === 'deferred' ? (this.#verdicts.get(id) ?? latest) : latest;
+      if (verdict === 'renewed' || verdict === 'deferred') survivors[verdict].push(id);
+    }
+    return survivors;
   }
 
-  #probeOnce(stream: ThirdPartyStream, id: bigint, { untilMs }: RenewedLease): void {
-    const probed = this.#probed.get(stream) ?? new Set();
-    if (probed.has(id)) return;
-    this.#probed.set(stream, probed.add(id));
-    stream.probe(id, untilMs);
+  /** Decides each lease, and probes the clients of the undecided ones. */
+  #decide(ids: readonly bigint[], isDue: boolean): { verdicts: Map<bigint, Verdict>; isProbing: boolean } {
+    const { entries, renewers, isIncomplete } = this.#renewals.leases;
+    const reachable = this.#listReachable();
+    const usable = new Set([...renewers].filter(each => reachable.includes(each.member) && !isBlocked(each)));
+    const waitedMs = this.#clock.nowMs() - this.#startedMs;
+    const verdicts = new Map<bigint, Verdict>();
+    let isProbing = false;
+    for (const id of ids) {
+      const entry = entries.get(id);
+      const ignored = this.#ignored.get(id) ?? new Set();
+      const unanswered: Renewer[] = [];
+      const describe = (renewal: Renewal): Evidence => {
+        const { renewer } = renewal;
+        const blocker = this.#renewals.findRenewalBlocker(renewer.peer.proxy?.name);
+        // The rule has its effect without a renewal on which it could fire.
+        if (isDue) blocker?.waive();
+        const asked = renewer.stream ? [renewer].filter(each => usable.has(each)) : renewer.listSuccessors(usable);
+        unanswered.push(...asked.filter(each => !ignored.has(each) && (each === renewer || each.isLongLived)));
+        return {
+          stream: classifyStream(renewal),
+          hasRenewed: renewal.number > this.#renewalCount,
+          isBlocked: blocker !== undefined || isBlocked(renewer),
+          isReachable: reachable.includes(renewer.member),
+          answersProbes: renewer.answersProbes,
+          probe: asked.length === 0 ? 'none' : asked.every(each => ignored.has(each)) ? 'ignored' : 'running',
+        };
+      };
+      const evidence = entry === undefined && isIncomplete ? undefined : (entry?.renewals?.map(describe) ?? []);
+      verdicts.set(id, decideLease({ isDue, evidence, waitedMs }));
+      if (entry === undefined || verdicts.get(id) !== 'undecided') continue;
+      this.#ignored.set(id, ignored);
+      for (const each of unanswered) each.probe(id, entry.respondedMs + entry.ttlMs, () => ignored.add(each));
+      isProbing ||= unanswered.length > 0;
+    }
+    return { verdicts, isProbing };
   }
+}
+
+function classifyStream({ renewer, reusesConnection, sinceGrantMs }: Renewal): Evidence['stream'] {
+  if (renewer.stream !== undefined) return 'open';
+  if (renewer.isBroken) return 'broken';
+  const hasExited = renewer.peer.connectionState?.() === 'closed' && (renewer.answersProbes || reusesConnection);
+  // npm's etcd3 opens its stream with the grant, and a test may release the lease at once.
+  const beganWithGrant = renewer.userAgent.includes('grpc-node-js') && sinceGrantMs < RENEWAL_ROUND_MS;
+  return hasExited || renewer.isLongLived || beganWithGrant || renewer.end === 'silenced' ? 'released' : 'single';
+}
+
+function isBlocked({ peer, stream }: { readonly peer: Peer; readonly stream?: Renewer['stream'] }): boolean {
+  return peer.proxy?.isCut === true || peer.proxy?.isClosed === true || stream?.isStalled() === true;
+}
+
+function mayBeConnected(peer: Peer | undefined): boolean {
+  return peer?.connectionState !== undefined && peer.connectionState() !== 'closed' && !isBlocked({ peer });
 }

@@ -124,10 +124,10 @@ export class Topology<Member extends HostedMember> {
     );
   }
 
-  /** Returns whether there is a leader with a quorum that exchanges messages with the member of that name. */
-  isReachable(name: string): boolean {
+  /** Returns the names of the members that exchange messages with a leader that has a quorum. */
+  listReachable(): string[] {
     const leader = this.#leaderWithQuorum();
-    return leader !== undefined && this.connectedTo(leader).some(member => member.name === name);
+    return leader === undefined ? [] : this.connectedTo(leader).map(({ name }) => name);
   }
 
   /** Returns the connected members that no injected fault keeps far behind `leader`. They are worth waiting for. */

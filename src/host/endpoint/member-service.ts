@@ -28,7 +28,6 @@ import type { SlowLog } from '../slow-log/slow-log.js';
 import { inProcessClient } from './in-process.js';
 import { PacedCall } from './paced-call.js';
 import { routeCall } from './router.js';
-import type { ThirdPartyLeases } from './third-party-leases.js';
 
 /** What the endpoint needs of its member. */
 type ServedMember = Pick<MemberHandle, 'port' | 'gate'> & CheckingMember;
@@ -40,7 +39,6 @@ export interface ServingCluster {
   readonly hosting: Message<'kvorumpb.HostingResponse'>;
   readonly interceptor: Interceptor;
   readonly slowLog: SlowLog;
-  readonly thirdPartyLeases: ThirdPartyLeases;
 }
 
 export function memberService(member: ServedMember, auth: HostAuth, cluster?: ServingCluster): Service {
@@ -66,12 +64,7 @@ export function memberService(member: ServedMember, auth: HostAuth, cluster?: Se
       const client = inProcessClient(() => port, { context: { principal }, auth });
       return openTrace(call, method, { access: new ReadAccess(() => [member], principal), client });
     }
-    if (cluster === undefined || (method !== Method.LeaseGrant && method !== Method.LeaseKeepAlive)) {
-      return routeCall(call, info, port, principal, context);
-    }
-    // Outside the interceptor, because the failures that rules inject break streams too.
-    const service = (observed: Call): CallListener => routeCall(observed, info, port, principal, context);
-    return cluster.thirdPartyLeases.observe(call, method, cluster.memberName, service);
+    return routeCall(call, info, port, principal, context);
   };
   const identifyAndRoute = (call: Call, info: MethodInfo): CallListener => {
     const principal = principals.of(call);

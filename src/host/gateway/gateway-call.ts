@@ -121,7 +121,12 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
     this.metadata = metadata;
     this.deadlineMs = deadlineMs;
     // Over the gateway, a client's certificate does not name its user.
-    this.peer = { ...exchange.peer, commonName: undefined, disconnect: () => this.#disconnect() };
+    this.peer = {
+      ...exchange.peer,
+      commonName: undefined,
+      connectionState: undefined,
+      disconnect: () => this.#disconnect(),
+    };
     this.#splitter = new JsonSplitter(context.receiveBytesMax * JSON_EXPANSION_MAX);
   }
 

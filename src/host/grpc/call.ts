@@ -48,6 +48,7 @@ export interface CallProxy {
   readonly name: string;
   /** Whether nothing passes at present. */
   readonly isCut: boolean;
+  readonly isClosed: boolean;
   /** Whether responses are held or delayed. */
   readonly hasFault: boolean;
   /** The time on the monotonic clock up to which the members' responses have passed the proxy. */
@@ -89,8 +90,11 @@ export interface Peer extends PeerAddress {
   readonly local?: LocalPeer;
   /** Closes the client's connection at once, as a network failure would. Absent if it has none. */
   readonly disconnect?: () => void;
-  /** Returns `closed` if the client has ended its connection, and `broken` if the server has. Absent if it has none. */
-  readonly connectionState?: () => 'open' | 'closed' | 'broken';
+  /**
+   * Returns `closed` if the client has ended its gRPC connection, and `broken` if the server or a proxy has. Absent for
+   * other clients: one that uses HTTP closes idle connections.
+   */
+  readonly connectionState?: (() => 'open' | 'closed' | 'broken') | undefined;
 }
 
 export interface Call {

@@ -25,7 +25,7 @@ export function openDeferred<Principal>(
 
 class DeferredCall<Principal> implements CallListener {
   readonly #call: Call;
-  #listener: (CallListener & Pick<Call, 'isStalled'>) | undefined;
+  #listener: CallListener | undefined;
   #messages: Uint8Array[] = [];
   #bytes = 0;
   #halfClosed = false;
@@ -60,11 +60,6 @@ class DeferredCall<Principal> implements CallListener {
 
   drain(): void {
     this.#listener?.drain?.();
-  }
-
-  /** Returns whether the opened call is an intercepted stream that a fault blocks. */
-  isStalled(): boolean {
-    return this.#listener?.isStalled?.() === true;
   }
 
   #begin(listener: CallListener): void {

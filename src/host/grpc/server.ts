@@ -106,15 +106,20 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
   const { sources } = options;
   const commonNames = new WeakMap<Socket, string>();
   const clients = new WeakMap<Socket, Client>();
+  let isClosing = false;
   const registerClient = (socket: Socket): Client => {
     const source = sources?.take();
     if (source !== undefined) socket.once('close', () => sources?.release(source));
     const { address, port, proxy } = identifyClient(socket);
     const disconnect = (): void => void socket.destroy();
-    const connectionState = () => {
-      if (socket.readableEnded || socket.errored) return 'closed';
-      return socket.destroyed ? 'broken' : 'open';
+    const resets = proxy?.resets;
+    let state: 'open' | 'closed' | 'broken' = 'open';
+    const noteEnd = (isByClient: boolean) => (): void => {
+      // A client also closes its connection when the server asks for that with GOAWAY.
+      if (state === 'open') state = isByClient && !isClosing && proxy?.resets === resets ? 'closed' : 'broken';
     };
+    socket.once('end', noteEnd(true)).once('error', noteEnd(true)).once('close', noteEnd(false));
+    const connectionState = () => state;
     const commonName = commonNames.get(socket);
     const peer: Peer = { address, port, source, commonName, proxy, disconnect, connectionState };
     const client = { peer, buffers: new MessageBuffers(receiveBytesMax) };
@@ -152,7 +157,10 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
       if (commonName !== undefined) commonNames.set(socket, commonName);
       listener.attach(socket, protocol);
     },
-    close: graceMs => listener.close(graceMs),
+    close: graceMs => {
+      isClosing = true;
+      return listener.close(graceMs);
+    },
     connections: () => listener.connections,
     calls: () => listener.handlers,
   };

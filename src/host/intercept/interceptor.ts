@@ -57,9 +57,9 @@ export class Interceptor {
     return [...this.#registry.streams];
   }
 
-  /** Returns the client that has last granted or renewed a lease, if it is known. */
-  findLeaseOwner(id: bigint): Origin | undefined {
-    return this.#registry.leaseOwners.find(id);
+  /** The table of leases, with the rules that can block their renewals. */
+  get renewals(): Pick<Registry, 'leases' | 'findRenewalBlocker'> {
+    return this.#registry;
   }
 
   /** Makes new calls wait until `work` has settled. Two suspensions must not overlap. */

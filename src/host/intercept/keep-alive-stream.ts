@@ -1,16 +1,24 @@
 /**
  * Intercepts a LeaseKeepAlive stream. With `when: 'before'` a rule acts on the renewal, so the lease can expire; with
  * `'after'` it acts on the response. The member responds in the order of the requests, and both keep that order.
+ * It notes the responses in the table of leases, and for a third-party client also the renewals and the stream's end.
  */
-import { ProtoError } from '../../base/proto.js';
-import type { ErrorStatus } from '../../wire/errors.js';
-import { decode } from '../../wire/schema.js';
+import type { Timer } from '../../runtime/clock.js';
+import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { decode, encode, type MessageInput } from '../../wire/schema.js';
+import { type Call, type CancelReason, isThirdParty, requiresLeader } from '../grpc/call.js';
+import { readLeaseId } from '../member/waiting-renewals.js';
 import { injectedStatus } from './failures.js';
 import { ALL_LANES } from './ordered-queue.js';
-import type { Passage } from './registry.js';
-import { createSummary, summarizeRequest, summarizeResponse } from './request.js';
+import type { Origin, Passage, Registry } from './registry.js';
+import { type OpenRenewals, Renewer } from './renewer.js';
+import { summarizeRequest, summarizeResponse } from './request.js';
 import type { InjectedRule } from './rule.js';
 import { InterceptedStream } from './stream.js';
+
+/** A stream is long-lived after 400 to 600 ms. That is counted in ticks, of which a blocked host uses up only one. */
+const TICK_MS = 200;
+const LONG_LIVED_TICKS = 3;
 
 interface Renewal {
   readonly passage: Passage;
@@ -18,28 +26,85 @@ interface Renewal {
   claimed: InjectedRule | undefined;
 }
 
-export class InterceptedKeepAlives extends InterceptedStream {
+export class InterceptedKeepAlives extends InterceptedStream implements OpenRenewals {
   /** The intercepted renewals whose responses have not reached the client. */
   readonly #unrecorded = new Set<Renewal>();
   /** Those of them that wait for the member's response, in order. */
   readonly #unanswered = new Set<Renewal>();
+  /** Undefined for kvorum's client. */
+  readonly #renewer: Renewer | undefined;
+  readonly #requiresLeader: boolean;
+  readonly #ticker: Timer | undefined;
+  #hasRenewed = false;
+  /** The header of the last response to a third-party client. */
+  #header: MessageInput<'etcdserverpb.ResponseHeader'> | undefined;
+
+  constructor(call: Call, registry: Registry, origin: Origin) {
+    super(call, registry, origin);
+    this.#requiresLeader = requiresLeader(call);
+    if (!isThirdParty(call)) return;
+    const renewer = new Renewer(registry.clock, call, origin.member, this);
+    let ticks = 0;
+    const tick = (): void => {
+      ticks = this.#hasRenewed && this.#header === undefined ? 0 : ticks + 1;
+      if (ticks < LONG_LIVED_TICKS) return;
+      this.#ticker?.close();
+      renewer.isLongLived = true;
+      registry.leases.onLongLived?.();
+    };
+    this.#renewer = renewer;
+    this.#ticker = registry.clock.setInterval(tick, TICK_MS).unref();
+    registry.leases.renewers.add(renewer);
+  }
 
   /** Returns whether renewals are blocked, or would be from now on. `advance` then lets their leases expire. */
   isStalled(): boolean {
     if (!this.registry.streams.has(this)) return true;
-    const next = createSummary('keep-alive', 'LeaseKeepAlive');
     const waiting = [...this.#unrecorded].filter(renewal => !this.#unanswered.has(renewal));
-    if (waiting.some(({ passage }) => passage.rule?.options.hold === true && passage.response === undefined))
-      return true;
-    const blocker = this.registry.rules.find(rule => rule.blocks(next, this.origin.proxy));
+    if (waiting.some(({ passage }) => passage.rule?.options.hold && passage.response === undefined)) return true;
+    const blocker = this.registry.findRenewalBlocker(this.origin.proxy);
     // The rule has its effect without a renewal on which it could fire.
     blocker?.waive();
     return blocker !== undefined;
   }
 
+  /** Sends a response without a request. No rule acts on it. */
+  respond(ID: bigint, TTL: number): void {
+    super.send(encode('etcdserverpb.LeaseKeepAliveResponse', { header: this.#header ?? {}, ID, TTL }), false);
+  }
+
+  /** Ends a stream that requires a leader, as its member does after three election timeouts without a leader. */
+  failOver(): void {
+    if (this.#requiresLeader) this.fail(etcdError(EtcdErrorCode.NoLeader));
+  }
+
+  override halfClose(): void {
+    this.#closeRenewer('client');
+    super.halfClose();
+  }
+
+  override cancel(reason: CancelReason): void {
+    super.cancel(reason);
+    if (reason === 'client' || reason === 'connection') this.#closeRenewer(reason);
+  }
+
+  override abandon(): void {
+    super.abandon();
+    this.#closeRenewer('silenced');
+  }
+
+  override disconnect(): void {
+    super.disconnect();
+    this.#closeRenewer('error');
+  }
+
   protected override onRequest(bytes: Uint8Array): void {
+    const id = this.#renewer && readLeaseId(bytes);
+    if (this.#renewer && id !== undefined) this.registry.leases.noteRenewal(id, this.origin, this.#renewer);
+    this.#hasRenewed = true;
     if (!this.registry.isActive && this.requests.isEmpty) return this.inner.message(bytes);
-    if (isRelease(bytes)) return this.#passRelease(new Uint8Array(bytes));
+    // kvorum's client takes a lease off the stream with a request that has a field, but no ID.
+    if (!this.#renewer && bytes.length > 0 && readLeaseId(bytes) === 0n) return this.#passRelease(bytes);
     const passage = this.registry.begin(summarizeRequest('LeaseKeepAlive', bytes), this.origin);
     const rule = this.registry.claim(passage);
     const isBefore = rule?.options.when === 'before';
@@ -55,7 +120,6 @@ export class InterceptedKeepAlives extends InterceptedStream {
   }
 
   protected override onResponse(message: Uint8Array, given: boolean): void {
-    this.registry.leaseOwners.note(message, this.origin);
     if (this.#unanswered.size === 0 && this.responses.isEmpty) return this.send(message, given);
     const response = new Uint8Array(message);
     const [renewal] = this.#unanswered;
@@ -78,15 +142,33 @@ export class InterceptedKeepAlives extends InterceptedStream {
     this.responses.push(ALL_LANES, response.length, deliver, wait);
   }
 
+  protected override send(response: Uint8Array, given: boolean): void {
+    this.registry.leases.noteResponse('renewal', response, this.origin, this.#renewer?.peer);
+    if (this.#renewer?.stream !== undefined) {
+      const { header, ID } = decode('etcdserverpb.LeaseKeepAliveResponse', response);
+      this.#header = header ?? {};
+      this.#renewer.endProbe(ID);
+    }
+    super.send(response, given);
+  }
+
   protected override onEnd(status: ErrorStatus): void {
+    if (status.grpcCode !== GrpcCode.Ok) this.#closeRenewer('error');
     for (const { passage, claimed } of this.#unrecorded) {
       claimed?.unclaim();
       this.registry.record(passage, status);
     }
   }
 
+  #closeRenewer(end: Renewer['end']): void {
+    this.#ticker?.close();
+    this.#renewer?.close(end);
+    if (this.#renewer) this.registry.leases.renewers.delete(this.#renewer);
+  }
+
   /** A release is not a renewal, so no rule acts on it. It is repeated after waiting renewals, which would undo it. */
-  #passRelease(request: Uint8Array): void {
+  #passRelease(bytes: Uint8Array): void {
+    const request = new Uint8Array(bytes);
     const deliver = (): void => this.inner.message(request);
     deliver();
     if (!this.requests.isEmpty) this.requests.push(ALL_LANES, request.length, deliver);
@@ -96,16 +178,5 @@ export class InterceptedKeepAlives extends InterceptedStream {
     const error = rule?.options.error;
     if (error !== undefined) this.fail(injectedStatus(error, 'LeaseKeepAlive'));
     return error !== undefined;
-  }
-}
-
-/** Returns whether kvorum's client takes a lease off the stream with this request. */
-function isRelease(request: Uint8Array): boolean {
-  try {
-    const { ID: id, released } = decode('kvorumpb.LeaseKeepAliveRequest', request);
-    return id === 0n && released !== 0n;
-  } catch (error) {
-    if (error instanceof ProtoError) return false;
-    throw error;
   }
 }

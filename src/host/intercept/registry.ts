@@ -7,8 +7,8 @@ import type { Clock } from '../../runtime/clock.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import type { KeyCounts } from './key-counts.js';
-import { LeaseOwners } from './lease-owners.js';
-import type { RequestSummary, ResponseSummary } from './request.js';
+import { LeaseTable } from './lease-table.js';
+import { createSummary, type RequestSummary, type ResponseSummary } from './request.js';
 import { InjectedRule } from './rule.js';
 import { RequestTrace } from './trace.js';
 import type { RequestInfo, RequestKey, ResolvedRuleOptions, TraceOptions, TraceRecord } from './types.js';
@@ -87,7 +87,7 @@ export class Registry {
   rules: readonly InjectedRule[] = [];
   traces: readonly RequestTrace[] = [];
   readonly streams = new Set<OpenStream>();
-  readonly leaseOwners: LeaseOwners<Origin>;
+  readonly leases: LeaseTable<Origin>;
   observer: Observer | undefined;
   /** A revision that has only a write of kvorum's own. A watch that asks to start there starts after it. */
   skippedRevision: number | undefined;
@@ -100,7 +100,7 @@ export class Registry {
   constructor(clock: Clock, keepAlive: typeof keepAliveUntil) {
     this.#keepAlive = keepAlive;
     this.clock = clock;
-    this.leaseOwners = new LeaseOwners(clock);
+    this.leases = new LeaseTable(clock);
   }
 
   addRule(options: ResolvedRuleOptions): InjectedRule {
@@ -158,6 +158,11 @@ export class Registry {
     const taker = this.rules.find(rule => rule.claim(request, origin.proxy));
     this.unfired?.observe(this.rules, request, origin.proxy, taker);
     return taker;
+  }
+
+  /** Returns a rule that would keep all further renewals of a client behind `proxy` from the members. */
+  findRenewalBlocker(proxy: string | undefined): InjectedRule | undefined {
+    return this.rules.find(rule => rule.blocks(createSummary('keep-alive', 'LeaseKeepAlive'), proxy));
   }
 
   describe(passage: Passage): RequestInfo {

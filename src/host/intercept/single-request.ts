@@ -10,7 +10,14 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { LOCK_NAME_METADATA } from '../../wire/request-hints.js';
-import { type Call, type CallListener, type CancelReason, replyInParts, type Service } from '../grpc/call.js';
+import {
+  type Call,
+  type CallListener,
+  type CancelReason,
+  isThirdParty,
+  replyInParts,
+  type Service,
+} from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import { injectedStatus } from './failures.js';
 import { failCall, InnerCall, type Responder } from './inner-call.js';
@@ -86,8 +93,10 @@ export class InterceptedRequest extends OneRequest implements Responder {
     // The view is no longer valid when a rule releases the response.
     const response = this.#claimed === undefined ? message : new Uint8Array(message);
     this.#measure([message]);
-    if (this.#method === 'LeaseGrant') this.#registry.leaseOwners.note(message, this.#origin);
-    else if (this.#method === 'LeaseRevoke') this.#registry.leaseOwners.forget(this.#passage?.request.lease ?? 0n);
+    const { leases } = this.#registry;
+    if (this.#method === 'LeaseRevoke') leases.entries.delete(this.#passage?.request.lease ?? 0n);
+    if (this.#method === 'LeaseGrant')
+      leases.noteResponse('grant', message, this.#origin, isThirdParty(this.call) ? this.call.peer : undefined);
     this.#onResponse(response, () => this.call.reply(response));
   }
 

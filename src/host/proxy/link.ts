@@ -53,6 +53,7 @@ export class ProxyLink implements CallProxy {
   /** The proxy's URL for each member. Empty in a simulation. */
   readonly clientUrls = new Map<bigint, string>();
   resets = 0;
+  isClosed = false;
   #isCut = false;
   #delayMs = 0;
   /** `passedMs` at the last change of the faults. */

@@ -51,6 +51,9 @@ export class HostRequestCalls {
   /** The offset as of this turn. */
   #offsetMs: number;
   #realMs = 0;
+  /** Whether the clock of leases was paused in the last turn, and for how long it has been paused in total. */
+  #isPaused = false;
+  #pausedMs = 0;
   #jump: Jump | undefined;
   /** The offset at which the last `advance` ends. It identifies the steps of that call. */
   #untilMs = 0;
@@ -62,7 +65,7 @@ export class HostRequestCalls {
     this.#offsetMs = this.#offset.ms;
   }
 
-  /** The time of leases, tokens and auto-compaction in this turn. */
+  /** The time of tokens and auto-compaction in this turn. That of leases is behind it by their pauses. */
   get nowMs(): number {
     return this.#realMs + this.#offsetMs;
   }
@@ -70,11 +73,14 @@ export class HostRequestCalls {
   /** Sets the clocks of leases and tokens. Called at the start of a turn, and when the state was replaced. */
   advanceClocks(realMs: number): void {
     const { open, periodicTasks } = this.#context;
-    const hasJumped = this.#offsetMs !== this.#offset.ms;
+    const offsetMs = this.#offset.ms;
+    const hasJumped = this.#offsetMs !== offsetMs;
+    if (this.#isPaused) this.#pausedMs += realMs - this.#realMs;
+    this.#isPaused = this.#offset.isPaused;
     this.#realMs = realMs;
-    this.#offsetMs = this.#offset.ms;
+    this.#offsetMs = offsetMs;
     if (hasJumped) periodicTasks.clockJumped(this.nowMs);
-    open.state.applier.lessor.advance(this.nowMs);
+    open.state.applier.lessor.advance(this.nowMs - this.#pausedMs);
     open.state.applier.auth.tokens.advance(this.nowMs);
   }
 
@@ -134,15 +140,15 @@ export class HostRequestCalls {
     }
     this.advanceClocks(this.#realMs);
     const held = new Set([...request.held, ...leases.keptAlive(this.#realMs, cutStreams)].filter(id => lessor.has(id)));
+    const deferred = new Set(request.deferred);
     for (const id of request.unrenewed) {
       held.delete(id);
+      deferred.delete(id);
       // Its client may have renewed it between two steps.
       lessor.backdate(id, this.#offsetMs - Number(request.from_ms));
     }
     const maxMs = Math.max(0, Number(request.until_ms) - this.#offsetMs);
     if (request.is_dry_run) {
-      // Otherwise a lease that only the host keeps alive could expire while the host waits.
-      for (const id of held) lessor.renew(id);
       const expired = lessor.listExpiringWithin(maxMs).filter(id => !held.has(id));
       call.reply(encode('kvorumpb.HostResponse', { expired }));
       return;
@@ -150,7 +156,7 @@ export class HostRequestCalls {
     // An earlier call may have failed between two steps.
     if (this.#untilMs !== Number(request.until_ms)) lessor.takeExpired(false);
     this.#untilMs = Number(request.until_ms);
-    const { passMs, waitMs } = lessor.planTimeJump(maxMs, held);
+    const { passMs, waitMs } = lessor.planTimeJump(maxMs, held, deferred);
     if (waitMs > 0) {
       call.reply(encode('kvorumpb.HostResponse', { wait_ms: Math.ceil(waitMs) }));
       return;
@@ -158,7 +164,7 @@ export class HostRequestCalls {
     this.#offset.add(passMs);
     this.advanceClocks(this.#realMs);
     // The host has already decided which leases are renewed.
-    lessor.confirmExpiries(this.nowMs);
+    lessor.confirmExpiries(lessor.nowMs);
     lessor.forceScan();
     this.#jump = { call, held: [...held] };
   }

@@ -86,6 +86,8 @@ class Lease implements HeapItem {
   /** The expiry, or the time at which the revocation is retried. */
   dueMs = NEVER;
   heapIndex = -1;
+  /** The time that jumps have taken from the lease, but not from `expiryMs`, because a client may be renewing it. */
+  deferredMs = 0;
   /** When the lease was last scheduled for a checkpoint. */
   checkpointMs = 0;
   /** True from when a checkpoint is proposed until it is cleared. It may be applied at any time in between. */
@@ -249,16 +251,28 @@ export class Lessor {
    * the next lease that is not in `keptAlive` is due. The leases in `keptAlive` are renewed, as their clients would
    * have done meanwhile. If another lease was just granted or renewed, `waitMs` is how long to wait for its client to
    * open a keep-alive stream.
+   *
+   * A lease in `deferred` ages for later jumps, but keeps its real time: its client does not know of the jump, and would
+   * renew too late.
    */
-  planTimeJump(maxMs: number, keptAlive: ReadonlySet<bigint>): { readonly passMs: number; readonly waitMs: number } {
+  planTimeJump(
+    maxMs: number,
+    keptAlive: ReadonlySet<bigint>,
+    deferred: ReadonlySet<bigint> = new Set(),
+  ): { readonly passMs: number; readonly waitMs: number } {
     assert(this.#primary, 'planTimeJump requires a primary lessor');
     const nowMs = this.#nowMs;
     let passMs = maxMs;
     let waitMs = 0;
-    for (const { id, expiryMs, ttlSeconds } of this.#leases.values()) {
+    this.#expired ??= [];
+    for (const lease of this.#leases.values()) {
+      const { id, deferredMs, ttlSeconds } = lease;
+      if (lease.expiryMs <= nowMs || keptAlive.has(id) || deferred.has(id)) continue;
+      if (deferredMs > 0) this.#extend(lease, Math.max(lease.expiryMs - deferredMs, nowMs + 1));
+      const { expiryMs } = lease;
       // Round up: with fractional milliseconds, the jump could end just before the expiry.
       const dueMs = Math.max(Math.ceil(expiryMs - nowMs), SCAN_INTERVAL_MS);
-      if (expiryMs <= nowMs || keptAlive.has(id) || dueMs > maxMs) continue;
+      if (dueMs > maxMs) continue;
       passMs = Math.min(passMs, dueMs);
       // A TTL begins in the future if a promotion has extended the lease.
       let beginMs = expiryMs - ttlSeconds * 1_000;
@@ -266,18 +280,23 @@ export class Lessor {
       waitMs = Math.max(waitMs, beginMs + KEEP_ALIVE_GRACE_MS - nowMs);
     }
     if (waitMs > 0) return { passMs: 0, waitMs };
+    for (const id of deferred) {
+      const lease = this.#leases.get(id);
+      if (lease === undefined || lease.expiryMs <= nowMs) continue;
+      this.#extend(lease, lease.expiryMs + passMs, lease.deferredMs + passMs);
+    }
     for (const id of keptAlive) {
       const lease = this.#leases.get(id);
       if (lease === undefined || !this.#isRenewable(lease)) continue;
       this.#extend(lease, nowMs + passMs + lease.ttlSeconds * 1_000);
     }
-    this.#expired ??= [];
     return { passMs, waitMs: 0 };
   }
 
   /** Returns the leases that expire within `ms` unless they are renewed. Primary only. */
   listExpiringWithin(ms: number): bigint[] {
-    const isExpiring = ({ expiryMs }: Lease): boolean => expiryMs > this.#nowMs && expiryMs <= this.#nowMs + ms;
+    const isExpiring = ({ expiryMs, deferredMs }: Lease): boolean =>
+      expiryMs > this.#nowMs && expiryMs - deferredMs <= this.#nowMs + ms;
     return [...this.#leases.values()].filter(isExpiring).map(({ id }) => id);
   }
 
@@ -290,7 +309,7 @@ export class Lessor {
     if (lease === undefined) return;
     // Past the grace period too, so that `planTimeJump` does not wait for its client.
     const expiryMs = this.#nowMs + lease.ttlSeconds * 1_000 - ms - KEEP_ALIVE_GRACE_MS - 1;
-    if (expiryMs < lease.expiryMs) this.#extend(lease, expiryMs);
+    if (expiryMs < lease.expiryMs - lease.deferredMs) this.#extend(lease, expiryMs);
   }
 
   /** Makes the next `dueRevocations` scan regardless of the scan interval. Returns whether any lease is due. */
@@ -349,7 +368,7 @@ export class Lessor {
     assert(this.#primary, 'timeToLive requires a primary lessor');
     const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;
-    const remaining = Math.trunc((lease.expiryMs - this.#nowMs) / 1_000);
+    const remaining = Math.trunc((lease.expiryMs - lease.deferredMs - this.#nowMs) / 1_000);
     // As in etcd, an expired lease has 0 left for the first second and -1 after that. Adding 0 turns -0 into 0.
     const isExpired = lease.expiryMs <= this.#confirmedMs && !this.#awaitingRenewal.has(lease);
     const remainingSeconds = Math.max(remaining, isExpired ? -1 : 0) + 0;
@@ -426,8 +445,9 @@ export class Lessor {
     return lease.expiryMs > this.#nowMs || this.#awaitingRenewal.has(lease);
   }
 
-  #extend(lease: Lease, expiryMs: number): void {
+  #extend(lease: Lease, expiryMs: number, deferredMs = 0): void {
     this.#awaitingRenewal.delete(lease);
+    lease.deferredMs = deferredMs;
     lease.expiryMs = expiryMs;
     this.#expiries.set(lease, expiryMs);
     this.#scheduleCheckpoint(lease);

@@ -89,6 +89,8 @@ export const kvorumpb = {
     from_ms: [5, 'int64'],
     /** Leaves the clock as it is, and responds with the leases that would expire. */
     is_dry_run: [6, 'bool'],
+    /** The leases that age, but that real time must not expire sooner, because a client may be renewing them. */
+    deferred: [7, 'int64', 'packed'],
   },
   'kvorumpb.HostResponse': {
     revision: [1, 'int64'],

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { Etcd3 } from 'etcd3';
 import type { EtcdClient } from 'kvorum';
 import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
-import { startCommand } from '../../support/command.js';
+import { readOutput, startCommand } from '../../support/command.js';
 import { requirePeer, requirePython } from '../../support/peers.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
 import { withDeadline } from '../../support/wait.js';
@@ -65,6 +65,49 @@ test("advance() needs keep for a long lease of npm's etcd3, keeps a short one, a
   assert.deepEqual((await cluster.advance({ seconds: 7_200, keep: [longId] })).expired, []);
   long.release();
   assert.deepEqual(await cluster.advance({ seconds: 7_200 }), { expired: [longId], keptAlive: [shortId] });
+});
+
+test("advance() does not take the end of keepaliveOnce() of npm's etcd3 for a release", async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = new Etcd3({ hosts: [...cluster.endpoints] });
+  t.after(() => client.close());
+  const manual = client.lease(3_600, { autoKeepAlive: false });
+  for (let renewal = 0; renewal < 2; renewal++) await manual.keepaliveOnce();
+  await assert.rejects(cluster.advance({ seconds: 7_200 }), UNDECIDED);
+});
+
+test("advance() does not expire the lease of Python's etcd3 until the program exits", async t => {
+  const python = requirePython(t);
+  if (python === undefined) return;
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { hostname, port } = new URL(cluster.endpoints[0]!);
+  const script = `
+import sys, time, etcd3
+lease = etcd3.client(host='${hostname}', port=${port}).lease(3600)
+lease.refresh()
+print(lease.id, flush=True)
+sys.stdin.readline()
+while True:
+    lease.refresh()
+    time.sleep(1)
+`;
+  const program = startCommand(t, python, ['-c', script]);
+  const id = BigInt(await program.waitForLine(/./, 'stdout'));
+  await assert.rejects(cluster.advance({ seconds: 7_200 }), UNDECIDED);
+  program.child.stdin.write('renew\n');
+  assert.deepEqual(await cluster.advance({ seconds: 7_200 }), { expired: [], keptAlive: [id] });
+  await program.stop();
+  assert.deepEqual((await cluster.advance({ seconds: 7_200 })).expired, [id]);
+});
+
+test('advance() does not take the exit of etcdctl lease keep-alive --once for the end of the renewals', async t => {
+  const etcdctl = requirePeer(t, 'etcdctl');
+  if (etcdctl === undefined) return;
+  const cluster = await startTestCluster(t, { members: 1 });
+  const id = await putWithLease(cluster.client(), 'of a shell loop', 3_600);
+  const args = ['--endpoints', cluster.endpoints[0]!, ...ETCDCTL_TIMEOUT_FLAGS, 'lease', 'keep-alive', '--once'];
+  for (let renewal = 0; renewal < 2; renewal++) await readOutput(etcdctl, [...args, id.toString(16)]);
+  await assert.rejects(cluster.advance({ seconds: 7_200 }), UNDECIDED);
 });
 
 test('advance does not wait for a follower with a slow link or a slow disk', async t => {

@@ -5,7 +5,9 @@ import { connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, connect as connectClient } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
+import { STABLE_ELECTIONS } from '../../lab/lab-fixture.js';
 import { followersOf, leaderOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
+import { startKvorum } from '../../support/command.js';
 import { eventually, withDeadline } from '../../support/wait.js';
 import { ONE_THREAD } from '../threads.js';
 
@@ -88,13 +90,107 @@ test('advance expires the lease that a Go client has stopped renewing, and keeps
   assert.equal(stream.ttls.get(id), 3_600n);
 });
 
-test('a renewal during one advance does not keep a lease alive during the next, even a short one', async t => {
+test('a lease that advance would not expire ages without a verdict, until a later call decides', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!);
-  assert.deepEqual(await cluster.advance({ seconds: 600 }), { expired: [], keptAlive: [id] });
+  const readTtl = async () => (await cluster.client().leaseTimeToLive(id))!.ttlSeconds;
+  assert.deepEqual(await cluster.advance({ seconds: 2_000 }), { expired: [], keptAlive: [] });
+  assert.ok((await readTtl()) <= 1_600);
+  assert.deepEqual(await cluster.advance({ seconds: 2_000 }), { expired: [], keptAlive: [id] });
   stream.leases.clear();
-  assert.deepEqual(await cluster.advance({ seconds: 600 }), { expired: [], keptAlive: [] });
-  assert.ok((await cluster.client().leaseTimeToLive(id))!.ttlSeconds <= 3_000);
+  assert.deepEqual(await cluster.advance({ seconds: 2_000 }), { expired: [], keptAlive: [] });
+  assert.deepEqual(await cluster.advance({ seconds: 2_000 }), { expired: [id], keptAlive: [] });
+});
+
+test('after advance, real time expires an aged lease only if no client may be renewing it', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  const { id } = await hold(t, cluster, cluster.endpoints[0]!, {});
+  const unrenewed = await grant(cluster);
+  const { ttlSeconds } = (await client.leaseTimeToLive(id))!;
+  await cluster.advance({ seconds: ttlSeconds - 5 });
+  await eventually(async () => !(await client.leases()).includes(unrenewed));
+  assert.deepEqual(await client.leases(), [id]);
+});
+
+test('leases do not age while advance waits for a renewal, whether it then succeeds or fails', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!);
+  const silent = await hold(t, cluster, cluster.endpoints[0]!, {});
+  for (const { leases } of [stream, silent.stream]) leases.clear();
+  // The waits take 4 s and 3 s.
+  const short = await client.leaseGrant({ ttlSeconds: 6 });
+  await assert.rejects(cluster.advance(TWO_TTLS), UNDECIDED);
+  assert.deepEqual((await cluster.advance({ ...TWO_TTLS, keep: [silent.id] })).expired, [short.id, id]);
+});
+
+/** Renews a lease with one request to the JSON gateway. */
+async function renewOnce(endpoint: string, id: bigint): Promise<void> {
+  const options = { method: 'POST', body: JSON.stringify({ ID: String(id) }) };
+  await (await fetch(`${endpoint}/v3/lease/keepalive`, options)).text();
+}
+
+test('a lease with single renewals survives if one arrives during advance, and is undecided otherwise', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const [endpoint = ''] = cluster.endpoints;
+  const id = await grant(cluster);
+  await renewOnce(endpoint, id);
+  await assert.rejects(cluster.advance(TWO_TTLS), UNDECIDED);
+  const timer = setInterval(() => renewOnce(endpoint, id).catch(() => {}), ROUND_MS);
+  assert.deepEqual((await cluster.advance(TWO_TTLS).finally(() => clearInterval(timer))).keptAlive, [id]);
+});
+
+test('the lease of kvorum lease keep-alive, which sends single renewals, is undecided', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const id = await grant(cluster);
+  const command = startKvorum(t, ['lease', 'keep-alive', id.toString(16), '--endpoints', cluster.endpoints[0]!]);
+  await command.waitForLine('keepalived', 'stdout');
+  await assert.rejects(cluster.advance(TWO_TTLS), UNDECIDED);
+});
+
+for (const fault of ['cut', 'close'] as const) {
+  test(`advance expires a lease with single renewals after a ${fault} of its proxy`, async t => {
+    const cluster = await startTestCluster(t, { members: 1 });
+    const proxy = await cluster.proxy('holder');
+    const id = await grant(cluster);
+    await renewOnce(proxy.endpoints[0]!, id);
+    await proxy[fault]();
+    assert.deepEqual((await cluster.advance(TWO_TTLS)).expired, [id]);
+  });
+}
+
+test('advance expires a lease with single renewals while a rule holds all renewals', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const id = await grant(cluster);
+  await renewOnce(cluster.endpoints[0]!, id);
+  cluster.inject({ method: 'LeaseKeepAlive', hold: true, times: Number.POSITIVE_INFINITY });
+  assert.deepEqual((await cluster.advance(TWO_TTLS)).expired, [id]);
+});
+
+test('the lease of an unknown client is undecided until it renews after a kill of the leader', async t => {
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, ...STABLE_ELECTIONS });
+  const leader = await cluster.waitForLeader();
+  const { id, stream } = await hold(t, cluster, leader.endpoint, {});
+  await waitUntilSettled(cluster);
+  await leader.kill();
+  await withDeadline(stream.ended, 'the end of the stream');
+  const reopened = openStream(t, (await cluster.waitForLeader()).endpoint, stream.leases, {});
+  await reopened.opened();
+  await assert.rejects(cluster.advance(TWO_TTLS), UNDECIDED);
+  await reopened.renew(id);
+  assert.deepEqual((await cluster.advance(TWO_TTLS)).keptAlive, [id]);
+});
+
+test('after silent connections, advance keeps only the lease of the client that has reconnected', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const [first, second] = [
+    await hold(t, cluster, cluster.endpoints[0]!),
+    await hold(t, cluster, cluster.endpoints[0]!),
+  ];
+  await cluster.incident('silent-connections');
+  await openStream(t, cluster.endpoints[0]!, second.stream.leases).opened();
+  assert.deepEqual(await cluster.advance(TWO_TTLS), { expired: [first.id], keptAlive: [second.id] });
 });
 
 test('advance fails before time passes if an unknown client is silent, unless keep or expire decides', async t => {

@@ -343,6 +343,31 @@ test('a backdated lease expires with its TTL, without the extension of a promoti
   lessor.check();
 });
 
+test('a deferred lease ages in a time jump, keeps its real time, and is due in the next jump that decides it', () => {
+  const lessor = createPrimary();
+  for (const id of [1n, 2n]) lessor.grant(id, 60n);
+  assert.equal(lessor.planTimeJump(50_000, new Set(), new Set([1n, 2n])).passMs, 50_000);
+  lessor.advance(50_000);
+  assert.equal(lessor.timeToLive(1n)?.remainingSeconds, 10);
+  assert.deepEqual(lessor.listExpiringWithin(10_000), [1n, 2n]);
+  assert.deepEqual(dueAt(lessor, 80_000), []);
+  assert.deepEqual(lessor.renew(2n), { ttlSeconds: 60, clearsCheckpoint: false });
+  assert.deepEqual(lessor.listExpiringWithin(10_000), [1n]);
+  const { passMs } = lessor.planTimeJump(10_000, new Set());
+  assert.deepEqual(dueAt(lessor, 80_000 + passMs), [1n]);
+  lessor.check();
+});
+
+test('a time jump reports a lease that expires while it waits for the client of another', () => {
+  const lessor = createPrimary();
+  lessor.grant(1n, 10n);
+  lessor.advance(9_990);
+  lessor.grant(2n, 60n);
+  assert.ok(lessor.planTimeJump(600_000, new Set()).waitMs > 10);
+  for (const id of dueAt(lessor, 10_000)) lessor.remove(id);
+  assert.deepEqual(lessor.takeExpired(true), [1n]);
+});
+
 test('a time jump after a promotion waits about a second for clients, however long the election timeout is', () => {
   const lessor = createPrimary();
   lessor.grant(5n, 600n);
