@@ -38,7 +38,7 @@ export function adviseOnTimeout(cluster: Cluster): string {
     const roles = cluster.members.map(member => `${member.name} ${roleOf(member)}`).join(', ');
     return `the cluster has no leader (${roles}); restore its quorum`;
   }
-  if (cluster.rules.length > 0) return 'the cluster has injected rules; remove them with heal(), or raise timeoutMs';
+  if (cluster.rules.length > 0) return 'the cluster has injected rules; end them with heal(), or raise timeoutMs';
   return 'raise timeoutMs if the machine is slow';
 }
 

@@ -101,11 +101,11 @@ export const CLIENT_ACTIONS = {
         : `rule${rule}.held.find(({ id }) => id === ${id})?.release();`,
   ),
   'remove-rule': defineAction(
-    'remove a rule, and release its requests',
+    'remove a rule, which then need not have fired',
     { rule: RULE_FIELD },
     ({ rule }) => `rule${rule}.remove();`,
   ),
-  'clear-rules': defineAction('remove all rules', {}, () => 'for (const rule of cluster.rules) rule.remove();'),
+  'clear-rules': defineAction('end all rules', {}, () => 'for (const rule of cluster.rules) rule[Symbol.dispose]();'),
 } as const;
 
 function proxyOf({ name: proxy }: { readonly name: string }): string {

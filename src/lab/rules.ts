@@ -35,7 +35,8 @@ export class Rules {
   readonly #isPrivate: boolean;
   /** The latest rules that the lab has added or reported. The cluster forgets a rule when it has ended. */
   readonly #known = new Set<Rule>();
-  readonly #removed = new WeakSet<Rule>();
+  /** The rules that are no longer listed as used up. */
+  readonly #dismissed = new WeakSet<Rule>();
 
   /** With `isPrivate`, the caller owns the cluster, and may add a rule for any key. */
   constructor(cluster: Cluster, isPrivate: boolean) {
@@ -59,7 +60,7 @@ export class Rules {
     const options = decodeMatcher({ ...body, times: always ? Number.POSITIVE_INFINITY : body.times });
     if (!this.#isPrivate && (options.key ?? options.prefix) !== undefined) await access.require(options);
     if (this.#cluster.rules.length >= RULES_MAX) {
-      throw new LabError(409, 'rule', `there are already ${RULES_MAX} rules; remove them with kvorum lab clear-rules`);
+      throw new LabError(409, 'rule', `there are already ${RULES_MAX} rules; end them with kvorum lab clear-rules`);
     }
     // The library checks `error` and `when`.
     const rule = this.#cluster.inject(options as RuleOptions);
@@ -70,13 +71,18 @@ export class Rules {
   /** Removes a rule, and returns how often it has fired. */
   remove(id: number): { count: number } {
     const rule = this.#find(id);
-    this.#remove(rule);
+    rule.remove();
+    this.#dismissed.add(rule);
     return { count: rule.count };
   }
 
+  /** Ends all rules. As after a heal, those that have never fired still fail a test. */
   clear(): { count: number } {
     const rules = [...this.#cluster.rules];
-    for (const rule of [...rules, ...this.#listUsedUp()]) this.#remove(rule);
+    for (const rule of [...rules, ...this.#listUsedUp()]) {
+      rule[Symbol.dispose]();
+      this.#dismissed.add(rule);
+    }
     return { count: rules.length };
   }
 
@@ -127,16 +133,11 @@ export class Rules {
     if (oldest !== undefined && this.#known.size > RULES_MAX) this.#known.delete(oldest);
   }
 
-  #remove(rule: Rule): void {
-    rule.remove();
-    this.#removed.add(rule);
-  }
-
   /** Returns the rules that have fired as often as they may, and for which no request waits. */
   #listUsedUp(): Rule[] {
     const current = new Set(this.#cluster.rules);
     return [...this.#known].filter(
-      rule => rule.count >= rule.options.times && !current.has(rule) && !this.#removed.has(rule),
+      rule => rule.count >= rule.options.times && !current.has(rule) && !this.#dismissed.has(rule),
     );
   }
 
@@ -158,7 +159,7 @@ async function waitFor<Found extends object>(
   const check = (): Found | undefined => {
     const found = find();
     if (found !== undefined || rule.active) return found;
-    const cause = rule.count < rule.options.times ? 'was removed' : 'is used up';
+    const cause = rule.count < rule.options.times ? 'has ended' : 'is used up';
     throw new LabError(409, 'rule', `rule ${rule.id} ${cause}, so the wait cannot end; add another rule`);
   };
   const options = { delayMs: POLL_INTERVAL_MS, timeoutMs: Math.min(timeoutMs, WAIT_MS.max), ref: false, signal };

@@ -35,7 +35,7 @@ test('the Cluster view opens and cuts a proxy, adds a rule, releases its request
   await put;
 
   await click('Delay proxy worker-1');
-  await click(/^Heal all links and proxies, remove all rules/);
+  await click(/^Heal all links and proxies, end all rules/);
   await waitForHeadline('healthy');
   await click('Close proxy worker-1');
   await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();

@@ -30,7 +30,8 @@ function createSuite({ header, context, etcd, skip, beforeAll, concurrent }: Dia
     `${header} const waiting = []; let optional; afterEach(() => optional?.remove());`,
     declare('unfired', put('left')),
     declare('fired', `if (await ${etcd}client.get('left')) throw new Error('no reset'); ${put('fired')}`),
-    declare('removed', 'optional = rule'),
+    declare('healed', `${etcd}cluster.heal()`),
+    declare('removed', `${etcd}cluster.heal(); optional = rule`),
     declare('failed', "throw new Error('on ' + 'purpose')"),
     skip && declare('skipped', skip),
     beforeAll &&
@@ -41,6 +42,7 @@ function createSuite({ header, context, etcd, skip, beforeAll, concurrent }: Dia
   const outcomes = {
     unfired: 'failed',
     fired: 'passed',
+    healed: 'failed',
     removed: 'passed',
     failed: 'failed',
     ...(skip && { skipped: 'skipped' }),

@@ -54,9 +54,9 @@ test("go test passes with kvorum in the project's node_modules, and every failur
   assert.equal((await project.run('go test ./cached ./suite', { fails: true })).match(/^--- FAIL/gm)?.length, 2);
 
   const rules = await project.run('go test -v ./rules', { fails: true });
-  assertUnfired(rules, 'unfired', 'failed', 'of-test', 'of-suite');
+  assertUnfired(rules, 'unfired', 'healed', 'failed', 'of-test', 'of-suite');
   assert.deepEqual(rules.match(/(?<=--- )(FAIL|SKIP): \w+/g)?.sort(), [
-    ...['Failed', 'SharedUnfired', 'Unfired'].map(name => `FAIL: Test${name}`),
+    ...['Failed', 'Healed', 'SharedUnfired', 'Unfired'].map(name => `FAIL: Test${name}`),
     'SKIP: TestSharedSkipped',
     'SKIP: TestSkipped',
   ]);
@@ -95,9 +95,13 @@ test('pytest passes with kvorum installed globally, and the fixture has strict t
     /\b4 passed/,
   );
   const rules = await project.run('pytest -W error tests/integration/test_rules.py', { fails: true });
-  assertUnfired(rules, 'unfired', 'failed', 'of-test', 'of-suite');
-  assert.deepEqual(rules.match(/(?<=^FAILED .*::test_)\w+/gm), ['unfired', 'failed', 'shared_unfired'], rules);
-  assert.match(rules, /on purpose.*3 failed, 4 passed, 2 skipped in /s);
+  assertUnfired(rules, 'unfired', 'healed', 'failed', 'of-test', 'of-suite');
+  assert.deepEqual(
+    rules.match(/(?<=^FAILED .*::test_)\w+/gm),
+    ['unfired', 'healed', 'failed', 'shared_unfired'],
+    rules,
+  );
+  assert.match(rules, /on purpose.*4 failed, 3 passed, 2 skipped in /s);
   const ofSuite = await project.run("pytest tests/integration/test_rules.py -k 'suite or begins'", { fails: true });
   assertUnfired(ofSuite, 'of-suite');
   assert.match(ofSuite, /1 passed, 1 skipped, 7 deselected, 1 error/);
@@ -123,8 +127,13 @@ test('mvn test passes with kvorum in KVORUM_BIN, and the fixture passes Checksty
 
   const threads = '-Djunit.jupiter.execution.parallel.config.dynamic.factor=2';
   const rules = await project.run(`mvn -B test '-Dtest=Rules*' ${threads}`, { fails: true });
-  assertUnfired(rules, 'unfired', 'failed', 'skipped', 'of-test', 'of-suite');
-  assert.deepEqual(rules.match(/(?<=\.)\w+(?= -- .* <<< )/g)?.sort(), ['failed', 'unfired', 'unfiredInSuite']);
+  assertUnfired(rules, 'unfired', 'healed', 'failed', 'skipped', 'of-test', 'of-suite');
+  assert.deepEqual(rules.match(/(?<=\.)\w+(?= -- .* <<< )/g)?.sort(), [
+    'failed',
+    'healed',
+    'unfired',
+    'unfiredInSuite',
+  ]);
   assert.match(rules, /\.failed -- .*\s+java.lang.IllegalStateException: on purpose/);
   assert.match(rules, /\.unfiredInSuite -- .*\s+java.lang.AssertionError:\s+.*key: 'of-test'/);
   const failed = await project.run(`mvn -B test '-Dtest=Failures*' ${threads}`, { fails: true });

@@ -152,15 +152,25 @@ test('check reports each unfired rule of a loan once, and a loan that is not che
   assert.deepEqual(await listUnfired(cluster.id, '?rules=1,2,4,99'), [4]);
   assert.deepEqual(await listUnfired(cluster.id), [3, 5]);
   assert.deepEqual(await listUnfired(cluster.id), []);
-  await act(cluster, 'inject', { hold: true });
-  await act(cluster, 'clear-rules');
-  assert.deepEqual(await listUnfired(cluster.id), []);
   // As a fixture does that was saved before the check existed.
   await act(cluster, 'inject', { hold: true });
   assert.equal((await callPool(pool.url, 'DELETE', `/clusters/${cluster.id}`)).status, 200);
   const next = await borrow(pool.url, ONE_MEMBER);
   t.after(next.release);
   assert.deepEqual(await listUnfired(next.id), []);
+});
+
+test('check reports a rule that heal, reset or clear-rules has ended, unless remove-rule follows', async t => {
+  const cluster = await borrow(pool.url, ONE_MEMBER);
+  t.after(cluster.release);
+  for (const [action, body] of [['heal'], ['heal', { all: true }], ['reset'], ['clear-rules']] as const) {
+    await act(cluster, 'inject', { key: 'kept', hold: true });
+    const { rule } = (await act(cluster, 'inject', { key: 'removed', hold: true })) as { rule: number };
+    await act(cluster, action, body);
+    await act(cluster, 'remove-rule', { rule });
+    const message = await (await callPool(pool.url, 'POST', `/clusters/${cluster.id}/check`)).text();
+    assert.deepEqual(message.match(/(?<=has never fired: \{ key: ')\w+/g), ['kept'], action);
+  }
 });
 
 test('a loan lists the files that its options name, and has their current contents', async t => {

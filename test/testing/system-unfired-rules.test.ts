@@ -25,11 +25,15 @@ async function createRunner(t: TestContext) {
   };
 }
 
-test('only a firing or a removal keeps a rule from failing its test', async t => {
+test('only a firing or its own remove() keeps a rule from failing its test', async t => {
   const run = await createRunner(t);
   const ends: Record<string, (cluster: Cluster, rule: Rule) => unknown> = {
     nothing: () => {},
     restore: async cluster => (await cluster.checkpoint()).restore(),
+    heal: cluster => cluster.heal(),
+    healAll: cluster => cluster.healAll(),
+    using: (_, rule) => rule[Symbol.dispose](),
+    'removal of another rule': cluster => cluster.inject(UNUSED).remove(),
     close: cluster => cluster.close(),
   };
   for (const [name, end] of Object.entries(ends)) {
@@ -41,17 +45,10 @@ test('only a firing or a removal keeps a rule from failing its test', async t =>
     });
     assert.equal(removed, '', name);
   }
-  const removals: typeof ends = {
-    heal: cluster => cluster.heal(),
-    healAll: cluster => cluster.healAll(),
-    using: (_, rule) => rule[Symbol.dispose](),
-  };
-  for (const [name, remove] of Object.entries(removals)) {
-    assert.equal(await run(cluster => remove(cluster, cluster.inject(UNUSED))), '', name);
-  }
   const firedOnce = await run(async (cluster, client) => {
     cluster.inject({ ...UNUSED, times: 3 });
     await assert.rejects(client.put('unused', '1'));
+    cluster.heal();
   });
   assert.equal(firedOnce, '');
   assert.match(await run(async cluster => (await cluster.fork()).inject(UNUSED)), /key: 'unused'/);

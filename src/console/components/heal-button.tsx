@@ -8,7 +8,7 @@ export function HealButton(state: ClusterState) {
   return (
     <ActionButton action="heal" disabled={!hasNetworkFaults(state)}>
       Heal all links{hasProxyFaults(state) && ' and proxies'}
-      {state.rules.length > 0 && ', remove all rules'}
+      {state.rules.length > 0 && ', end all rules'}
       {state.silentConnections !== undefined && ', close silent connections'}
     </ActionButton>
   );

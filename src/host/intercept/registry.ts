@@ -92,7 +92,7 @@ export class Registry {
   /** A revision that has only a write of kvorum's own. A watch that asks to start there starts after it. */
   skippedRevision: number | undefined;
   lastRuleId = 0;
-  /** Present if a fixture checks that the rules fire. */
+  /** Present if a fixture or `kvorum exec` checks that the rules fire. */
   unfired: UnfiredRules | undefined;
   readonly clock: Clock;
   readonly #keepAlive: typeof keepAliveUntil;

@@ -59,7 +59,7 @@ export class InjectedRule implements Rule {
   #skipped = 0;
   #claims = 0;
   #count = 0;
-  #isRemoved = false;
+  #hasEnded = false;
   #isOptional = false;
 
   /** `onFinished` is called when the rule can no longer fire and no request waits for it. */
@@ -84,7 +84,7 @@ export class InjectedRule implements Rule {
   }
 
   get active(): boolean {
-    return !this.#isRemoved && this.#count < this.options.times;
+    return !this.#hasEnded && this.#count < this.options.times;
   }
 
   /** Whether the rule has yet to fire, and `waive` has not been called. */
@@ -115,11 +115,11 @@ export class InjectedRule implements Rule {
 
   remove(): void {
     this.waive();
-    this.#end(target => target.proceed());
+    this[Symbol.dispose]();
   }
 
   [Symbol.dispose](): void {
-    this.remove();
+    this.#end(target => target.proceed());
   }
 
   /** Lets the test pass even if the rule never fires. */
@@ -127,7 +127,7 @@ export class InjectedRule implements Rule {
     this.#isOptional = true;
   }
 
-  /** Removes the rule, and ends its waiting requests without executing them. */
+  /** Ends the rule, and its waiting requests without executing them. */
   abort(): void {
     this.#end(target => target.abort());
   }
@@ -188,7 +188,7 @@ export class InjectedRule implements Rule {
   }
 
   #matches(request: RequestSummary, proxy: string | undefined): boolean {
-    if (this.#isRemoved || this.#claims >= this.options.times) return false;
+    if (this.#hasEnded || this.#claims >= this.options.times) return false;
     return findObstacle(this.options, request) === undefined && this.#matcher.matches(request, proxy);
   }
 
@@ -218,7 +218,7 @@ export class InjectedRule implements Rule {
   }
 
   #end(finish: (target: Target) => void): void {
-    this.#isRemoved = true;
+    this.#hasEnded = true;
     this.#settle();
     for (const wait of [...this.#waits]) if (this.#endWait(wait)) finish(wait.target);
   }
@@ -235,7 +235,7 @@ export class InjectedRule implements Rule {
     const { times } = this.options;
     const message =
       this.#count < times
-        ? `rule ${this.id} was removed before the expected request arrived; compare its matchers with cluster.trace()`
+        ? `rule ${this.id} has ended before the expected request arrived; compare its matchers with cluster.trace()`
         : `rule ${this.id} is used up (times: ${times}); raise times to hold more requests`;
     return new StartError('KVORUM_RULE_ENDED', message);
   }

@@ -104,11 +104,11 @@ export interface Rule {
   readonly options: ResolvedRuleOptions;
   /** Number of times that the rule has fired. */
   readonly count: number;
-  /** Whether the rule can still fire: it is neither removed nor used up. */
+  /** Whether the rule can still fire: it has not ended, and is not used up. */
   readonly active: boolean;
   /**
    * Resolves when the rule first fires; with `when: 'after'`, the request has been executed by then. Rejects with
-   * `KVORUM_RULE_ENDED` if the rule is removed first.
+   * `KVORUM_RULE_ENDED` if the rule ends first.
    */
   readonly triggered: Promise<void>;
   /** The requests that the rule holds now, oldest first. */
@@ -117,7 +117,7 @@ export interface Rule {
    * Waits for the next request that the rule holds. Each request is returned once, in the order of arrival.
    *
    * @returns The request, which waits until its `release` is called.
-   * @throws {@link StartError} with `KVORUM_RULE_ENDED` if the rule is removed or used up, or with
+   * @throws {@link StartError} with `KVORUM_RULE_ENDED` if the rule has ended or is used up, or with
    * `KVORUM_INVALID_OPTION` if it has no `hold`.
    * @example
    * const gate = cluster.inject({ method: 'Txn', key: 'counter', hold: true });
@@ -126,11 +126,14 @@ export interface Rule {
    */
   next(): Promise<HeldRequest>;
   /**
-   * Removes the rule. The requests that it holds or delays continue at once. A fixture then does not fail the test if
-   * the rule has never fired.
+   * Ends the rule, and declares that it need not fire: a fixture then does not fail the test for it. That also works
+   * after a heal has ended the rule. The requests that it holds or delays continue at once.
    */
   remove(): void;
-  /** Calls {@link Rule.remove}, for `using`. */
+  /**
+   * Ends the rule, for `using`. The requests that it holds or delays continue at once. Unlike after {@link Rule.remove},
+   * a fixture still fails the test if the rule has never fired.
+   */
   [Symbol.dispose](): void;
 }
 

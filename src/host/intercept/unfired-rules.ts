@@ -1,7 +1,8 @@
 /**
- * The rules of a fixture's cluster that must still fire. All fixtures fail a test with the message from here.
+ * The rules of a cluster that must still fire. All fixtures and `kvorum exec` fail with the message from here.
  *
- * A rule need not fire once it is removed, or has kept `advance` from renewing leases.
+ * A rule need not fire once its own `remove` is called, or it has kept `advance` from renewing leases. A rule that ends
+ * in any other way stays listed: tests heal as a matter of routine, which says nothing about one rule.
  */
 import { formatRule } from './format.js';
 import { NearMisses } from './near-misses.js';
@@ -13,7 +14,7 @@ const LISTED_MAX = 10;
 
 const REMEDY =
   "Correct the rule, or wait for it with rule.triggered or the lab's triggered. If it need not fire, remove it with " +
-  "rule.remove() or the lab's remove-rule.";
+  "rule.remove() or the lab's remove-rule; heal, reset, clear-rules and using end a rule, but not this check.";
 
 export class UnfiredRules {
   readonly #rules = new Map<InjectedRule, NearMisses>();

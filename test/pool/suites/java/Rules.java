@@ -36,8 +36,9 @@ class Rules {
 
     @Test
     void removed() {
-      cluster.loseResponse("Put", "removed");
-      cluster.lab("POST", "clear-rules", null);
+      int rule = cluster.loseResponse("Put", "removed");
+      cluster.heal();
+      cluster.lab("POST", "remove-rule", Map.of("rule", rule));
     }
 
     @Test

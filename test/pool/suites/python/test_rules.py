@@ -30,8 +30,9 @@ def test_fired(cluster):
 
 
 def test_removed(cluster):
-    cluster.lose_response("Put", "removed")
-    cluster.lab("POST", "clear-rules")
+    rule = cluster.lose_response("Put", "removed")
+    cluster.heal()
+    cluster.lab("POST", "remove-rule", rule=rule)
 
 
 def test_failed(cluster):

@@ -37,13 +37,19 @@ func putFired(t *testing.T, c *kvorumtest.Cluster) {
 
 func TestUnfired(t *testing.T) { putFired(t, begin(t, "unfired")) }
 
-func TestHealed(t *testing.T) { begin(t, "healed").Heal() }
+func TestHealed(t *testing.T) { t.Cleanup(begin(t, "healed").Heal) }
 
-func TestFired(t *testing.T) { putFired(t, begin(t, "fired")) }
+func TestFired(t *testing.T) {
+	c := begin(t, "fired")
+	t.Cleanup(c.Heal)
+	putFired(t, c)
+}
 
 func TestRemoved(t *testing.T) {
-	c := begin(t, "removed")
-	t.Cleanup(func() { c.Lab("POST", "clear-rules", nil) })
+	c := kvorumtest.New(t, oneMember)
+	rule := c.LoseResponse("Put", "removed")
+	c.Heal()
+	t.Cleanup(func() { c.Lab("POST", "remove-rule", kvorumtest.Fields{"rule": rule}) })
 }
 
 func TestFailed(t *testing.T) {
