@@ -228,3 +228,10 @@ test('a generated test has at most one learner at a time', () => {
   assert.equal(findRefusal(recording, withLearner('m3')), undefined);
   assert.match(findRefusal(recording, sampleState({ m2: learner, m3: learner })) ?? '', /several learners/);
 });
+
+test('a generated test ends with the removal of each rule that the recording has not removed', () => {
+  const inject = (rule: number) => sampleAction('inject', { hold: true }, healthy, { rule });
+  const recording = [inject(7), inject(8), sampleAction('remove-rule', { rule: 7 }), sampleAction('heal')];
+  const lines = listLines(recording, healthy).filter(line => /^(heal|remove-rule)/.test(line));
+  assert.deepEqual(lines, ['remove-rule 1', 'heal', 'remove-rule 2']);
+});

@@ -7,7 +7,7 @@ const PROXY_FAULTS: readonly ActionName[] = ['cut-proxy', 'delay-proxy', 'reset-
 
 /** `voters` are the recorded names of the members with which the test's cluster starts. */
 export function adaptSteps(steps: readonly Step[], voters: readonly string[]): Step[] {
-  return renameMembers(adaptRules(openProxies(adaptCheckpoints(steps))), voters);
+  return renameMembers(removeRules(adaptRules(openProxies(adaptCheckpoints(steps)))), voters);
 }
 
 /** Numbers the checkpoints from 1. */
@@ -53,6 +53,22 @@ function adaptRules(steps: readonly Step[]): Step[] {
     if (rule === undefined) return [{ kind: 'omitted', step, reason: 'the recording lacks this rule' }];
     return [{ ...step, body: { ...step.body, rule } }];
   });
+}
+
+/** Removes the rules at the end. The test lacks the requests that have fired them, so `kvorum exec` would fail it. */
+function removeRules(steps: readonly Step[]): Step[] {
+  const rules = new Set<unknown>();
+  for (const step of steps) {
+    if (step.kind !== 'action') continue;
+    if (step.action === 'inject') rules.add(step.rule);
+    if (step.action === 'remove-rule') rules.delete(step.body.rule);
+  }
+  if (rules.size === 0) return [...steps];
+  return [
+    ...steps,
+    { kind: 'comment', text: 'a rule must fire or be removed; delete its removal once the test sends its request' },
+    ...[...rules].map(rule => actionStep('remove-rule', { rule })),
+  ];
 }
 
 /**
