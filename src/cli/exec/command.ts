@@ -4,8 +4,9 @@
  *     kvorum exec -- go test ./...
  *
  * The command finds the cluster in ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS. This process forwards signals to it and
- * exits with its exit code. After a `kill -9` of this process, a watchdog terminates the command and removes the
- * temporary data. On Windows, the system terminates the command.
+ * exits with its exit code, or with 1 if the command has passed although one of its rules has never fired. After a
+ * `kill -9` of this process, a watchdog terminates the command and removes the temporary data. On Windows, the system
+ * terminates the command.
  */
 
 import { invalidOption } from '../../base/start-error.js';
@@ -55,7 +56,7 @@ const help: HelpText = {
   about:
     'Starts a cluster, runs COMMAND, and exits with its exit code. COMMAND finds the cluster in ' +
     'ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS, and with --tls its certificates in ETCDCTL_CACERT, ETCDCTL_CERT and ' +
-    'ETCDCTL_KEY.',
+    'ETCDCTL_KEY. With --lab, a rule that has never fired fails the run, unless COMMAND removes it with remove-rule.',
   examples: [
     'kvorum exec -- go test ./...',
     'kvorum exec --kubernetes --manifests config/crd -- go test ./...',
@@ -108,13 +109,19 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
     controlPlane &&
     (await reportWait('Kubernetes to start', controlPlane.start(cluster, { endpoints: proxy?.endpoints })));
   void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
+  const unfiredRules = cluster.host.interceptor.trackUnfiredRules();
   const lab = wantsLab ? await (await import('../start/lab.js')).serveLabForTests(cluster, kubernetes) : undefined;
-  const runCommand = (endpoints: readonly string[]): Promise<number> => {
+  const runCommand = async (endpoints: readonly string[]): Promise<number> => {
     if (lab !== undefined && showsProgress()) {
       print.error(`kvorum: endpoints ${endpoints.join(',')}\nkvorum: console ${lab.url}\n`);
     }
     const env = { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment };
-    return run(command, rest, env, workspace, print, trapSignals);
+    const exitCode = await run(command, rest, env, workspace, print, trapSignals);
+    // Also after a failure: the command may have waited for the rule.
+    const unfired = unfiredRules.take();
+    if (unfired === '') return exitCode;
+    print.error(`kvorum: ${unfired}\n`);
+    return exitCode === 0 ? 1 : exitCode;
   };
   if (seed === undefined) return await runCommand(cluster.endpoints);
   return await (await import('./chaos/chaos.js')).runWithChaos(cluster, seed, print, runCommand);

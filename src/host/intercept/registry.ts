@@ -83,7 +83,10 @@ export class Registry {
   inspectsEvents = false;
   /** The intercepted calls with one request that have not finished. */
   readonly inFlight = new Bag<Passage>();
-  /** In the order of their creation. Both lists are replaced, never changed, so they can be iterated at any time. */
+  /**
+   * In the order of their creation, except that background rules come last. Both lists are replaced, never changed, so
+   * they can be iterated at any time.
+   */
   rules: readonly InjectedRule[] = [];
   traces: readonly RequestTrace[] = [];
   readonly streams = new Set<OpenStream>();
@@ -111,7 +114,8 @@ export class Registry {
     };
     const rule = new InjectedRule(this.lastRuleId, options, this.clock, this.#keepAlive, onFinished);
     this.unfired?.add(rule);
-    this.#set([...this.rules, rule], this.traces);
+    const rules = [...this.rules, rule].sort((left, right) => Number(left.isBackground) - Number(right.isBackground));
+    this.#set(rules, this.traces);
     return rule;
   }
 
@@ -152,7 +156,7 @@ export class Registry {
     };
   }
 
-  /** Returns the oldest rule that takes a request. Later rules do not see it. */
+  /** Returns the first rule that takes a request. Later rules do not see it. */
   claim({ request, origin }: Passage): InjectedRule | undefined {
     if (this.rules.length === 0) return undefined;
     const taker = this.rules.find(rule => rule.claim(request, origin.proxy));

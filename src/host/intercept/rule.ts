@@ -61,6 +61,7 @@ export class InjectedRule implements Rule {
   #count = 0;
   #hasEnded = false;
   #isOptional = false;
+  #isBackground = false;
 
   /** `onFinished` is called when the rule can no longer fire and no request waits for it. */
   constructor(
@@ -90,6 +91,10 @@ export class InjectedRule implements Rule {
   /** Whether the rule has yet to fire, and `waive` has not been called. */
   get isExpected(): boolean {
     return this.#count === 0 && !this.#isOptional;
+  }
+
+  get isBackground(): boolean {
+    return this.#isBackground;
   }
 
   get triggered(): Promise<void> {
@@ -127,6 +132,12 @@ export class InjectedRule implements Rule {
     this.#isOptional = true;
   }
 
+  /** Marks the rule as a tool's, which must not disturb a test's rules: it need not fire, and later rules precede it. */
+  moveToBackground(): void {
+    this.waive();
+    this.#isBackground = true;
+  }
+
   /** Ends the rule, and its waiting requests without executing them. */
   abort(): void {
     this.#end(target => target.abort());
@@ -150,7 +161,7 @@ export class InjectedRule implements Rule {
     const obstacle = findObstacle(this.options, request);
     if (obstacle !== undefined) return [obstacle];
     if (taker === this) return ['unfinished'];
-    if (taker !== undefined && taker.id < this.id) return ['older-rule'];
+    if (taker?.isBackground === false && taker.id < this.id) return ['older-rule'];
     return [this.#claims > 0 ? 'reserved' : 'skip'];
   }
 

@@ -7,7 +7,7 @@
 import type { ClusterMember } from '../../../host/cluster/cluster.js';
 import { sleep } from '../../../runtime/clock.js';
 import { realClock } from '../../../runtime/real-clock.js';
-import type { ChaosContext } from './context.js';
+import { type ChaosContext, injectBackgroundRule } from './context.js';
 import type { ClusterFault } from './schedule.js';
 
 /** Waits for the fault's gap, and resolves when the fault is over. A fault that the cluster is too small for is skipped. */
@@ -75,7 +75,11 @@ function disconnect({ proxy, noteFault }: ChaosContext): void {
 /** Holds all watch events for the fault's duration, and until `finish` has run. */
 async function delayWatches(context: ChaosContext, fault: ClusterFault, finish: () => Promise<void>): Promise<void> {
   context.noteFault('watch events are delayed');
-  using _events = context.cluster.inject({ method: 'Watch', hold: true, times: Number.POSITIVE_INFINITY });
+  using _events = injectBackgroundRule(context.cluster, {
+    method: 'Watch',
+    hold: true,
+    times: Number.POSITIVE_INFINITY,
+  });
   await sleep(realClock, fault.durationMs, { signal: context.signal });
   await finish();
 }

@@ -6,7 +6,7 @@ import type { HeldRequest, RequestMethod, Trace } from '../../../host/intercept/
 import { sleep } from '../../../runtime/clock.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { poll } from '../../../runtime/retry.js';
-import type { ChaosContext } from './context.js';
+import { type ChaosContext, injectBackgroundRule } from './context.js';
 import type { RequestFault } from './schedule.js';
 
 const WRITES: readonly RequestMethod[] = ['Put', 'Txn', 'DeleteRange'];
@@ -34,7 +34,7 @@ const ERROR_TEXTS = {
 export async function injectRequestFault(context: ChaosContext, fault: RequestFault): Promise<void> {
   if (fault.kind === 'stall') return await stall(context, fault.skip, fault.delayMs);
   const { skip, error, when } = fault;
-  await context.cluster.inject({ method: WRITES, skip, error, when }).triggered;
+  await injectBackgroundRule(context.cluster, { method: WRITES, skip, error, when }).triggered;
   context.noteFault(ERROR_TEXTS[error][when]);
 }
 
@@ -57,7 +57,8 @@ async function stall(context: ChaosContext, skip: number, delayMs: number): Prom
 /** Prefers a put without a lease. A write with a lease fails once that has expired, so it cannot reveal a lost lock. */
 async function holdWrite(cluster: Cluster, skip: number): Promise<HeldRequest> {
   for (let candidate = 1; ; candidate++) {
-    const write = await cluster.inject({ method: WRITES, skip: candidate === 1 ? skip : 0, hold: true }).next();
+    const rule = injectBackgroundRule(cluster, { method: WRITES, skip: candidate === 1 ? skip : 0, hold: true });
+    const write = await rule.next();
     const isPlainPut = write.lease === undefined && write.keys.some(({ operation }) => operation === 'put');
     if (isPlainPut || candidate === CANDIDATES_MAX) return write;
     write.release();
@@ -70,7 +71,11 @@ async function waitForChange(writes: Trace): Promise<void> {
 
 /** Holds all keep-alives until the leases with a short TTL have expired. The clock is not advanced: etcd cannot do that. */
 async function expireLeases({ cluster, client, signal, note }: ChaosContext): Promise<void> {
-  using _keepAlives = cluster.inject({ method: 'LeaseKeepAlive', hold: true, times: Number.POSITIVE_INFINITY });
+  using _keepAlives = injectBackgroundRule(cluster, {
+    method: 'LeaseKeepAlive',
+    hold: true,
+    times: Number.POSITIVE_INFINITY,
+  });
   const deadlineMs = realClock.nowMs() + EXPIRY_MS_MAX;
   const ids = (await client.leases({ signal })).slice(0, LEASES_MAX);
   const isExpiring = await Promise.all(
