@@ -194,7 +194,7 @@ test('mocha: an unfired rule fails its test, and the later tests run', async t =
   const project = await projectOf(t, 'module', ['mocha@12', 'bin/mocha.js'], { 'a.js': text });
   if (project === undefined) return;
   const { code } = await project.run('a.js', '--timeout=120000', '--reporter=json', '-O', 'output=report.json');
-  assert.equal(code, 3);
+  assert.equal(code, 4);
   const { passes, pending, failures } = await readReport(project.directory);
   const list = (tests: { title: string; err: { message?: string } }[], outcome: string): Result[] =>
     tests.map(({ title, err }) => [title, outcome, err.message ?? '']);
