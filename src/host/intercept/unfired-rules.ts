@@ -14,7 +14,7 @@ const LISTED_MAX = 10;
 
 const REMEDY =
   "Correct the rule, or wait for it with rule.triggered or the lab's triggered. If it need not fire, remove it with " +
-  "rule.remove() or the lab's remove-rule; heal, reset, clear-rules and using end a rule, but not this check.";
+  "rule.remove() or the lab's remove-rule. A rule that heal, reset, clear-rules or using ends must still have fired.";
 
 export class UnfiredRules {
   readonly #rules = new Map<InjectedRule, NearMisses>();
