@@ -42,10 +42,10 @@ test('exec --lab passes if each rule has fired or is removed, also after a heal'
 });
 
 test("under --chaos, exec --lab checks only the command's rules, from which chaos takes no request", async () => {
-  // A put fails only by a fault of chaos, whose next rule is then pending at the heal and at the exit.
+  // This seed fails the first write that reaches its rule. Its next rules are pending at the heal and at the exit.
   const script = `
     for (let count = 0; count < 20; count++) { await inject('k' + count); await put('k' + count); }
-    while (await put('other'));
+    if (await put('other')) process.exit(98);
     await lab('heal');`;
   const chaos = ['--chaos', '--seed=5'];
   assert.deepEqual(await runScript(script, ...chaos), [0]);
