@@ -96,11 +96,6 @@ export class Interceptor {
     return this.#registry.addTrace(options);
   }
 
-  /** Removes every rule. The requests that wait for them continue. */
-  removeRules(): void {
-    for (const rule of this.#registry.rules) rule.remove();
-  }
-
   /** Starts to list the rules that have not fired, for a fixture. */
   trackUnfiredRules(): UnfiredRules {
     this.#registry.unfired ??= new UnfiredRules();
