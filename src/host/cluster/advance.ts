@@ -3,9 +3,8 @@
  * each step (member/calls/host-requests.ts); the host sends it the leases that the clients of the other members keep alive.
  * Before the first step, third-party clients have to show which leases they keep alive (renewal-check.ts).
  *
- * Invariant: leases do not age while the call waits for clients.
- * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
- * still in a socket buffer.
+ * Invariants: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
+ * still in a socket buffer. Leases do not age while the call waits for that evidence.
  */
 
 import { invalidOption } from '../../base/start-error.js';
@@ -158,8 +157,8 @@ export class ClusterClock<Member extends HostedMember> {
       await settle(leader);
       return await this.#listKeptAlive(this.#requests.topology.connectedTo(leader));
     });
-    for (const id of [...keptAlive, ...jump.keep, ...(jump.renewals?.listSurvivors().renewed ?? [])])
-      unrenewed.delete(id);
+    const renewed = jump.renewals?.listSurvivors().renewed ?? [];
+    for (const id of [...keptAlive, ...jump.keep, ...renewed]) unrenewed.delete(id);
     for (const id of jump.expire) unrenewed.add(id);
     for (const holder of holders) holder.advance(jump.untilMs - jump.fromMs, unrenewed);
     jump.hasMovedClients = holders.length > 0;
@@ -188,13 +187,18 @@ export class ClusterClock<Member extends HostedMember> {
     jump.renewals = renewals;
     if (!leases.hasThirdParties && leases.renewers.size === 0) return;
     const due = (await this.#step(leader, jump, true)).expired.filter(id => !jump.expire.has(id));
-    const undecided = await renewals.waitForVerdicts(due, () => {
+    if (due.length === 0) return;
+    const silent = await renewals.waitForVerdicts(due, () => {
       if (this.#cluster.isClosed()) throw new ClosedError();
       const connected = listConnected();
       // A paused member ends no stream, however much time passes.
       const cutOff = this.#members.flatMap(({ name, paused }) => (paused || connected.includes(name) ? [] : [name]));
       for (const { member, stream } of leases.renewers) if (cutOff.includes(member)) stream?.failOver();
     });
+    // A renewal may still be in a socket.
+    await this.#roundTrip(requests.topology.connectedTo(leader));
+    const renewed = new Set(renewals.listSurvivors().renewed);
+    const undecided = silent.filter(id => !renewed.has(id));
     if (undecided.length === 0) return;
     throw await createUndecidedError(requests.clientOf(leader), undecided, requests.timeoutOf(leader));
   }

@@ -55,7 +55,7 @@ export async function createUndecidedError(
   return new StartError(
     'KVORUM_LEASE_UNDECIDED',
     `cannot tell whether a client keeps ${ids.length === 1 ? 'lease' : 'the leases'} ${listed.join(', ')}${more} alive: ` +
-      'it was renewed before the call, but not during it; list a key or the ID of each lease in keep or expire',
+      'there were renewals before the call, but none during it; list a key or the ID of each lease in keep or expire',
   );
 }
 
