@@ -246,10 +246,11 @@ export const WITH_ELECTIONS: Contract = {
     await m2.pause();
     cluster.partition(m1, m2);
     cluster.setLinkFaults(m2, m3, { minDelayMs: 600_000 });
-    cluster.inject({ hold: true });
+    const rule = cluster.inject({ hold: true });
     proxy.cut();
     await cluster.healAll();
     assert.deepEqual([cluster.rules, proxy.isCut], [[], false]);
+    rule.remove();
     for (const member of cluster.members) {
       assert.equal((await proxy.client({ member }).get('k', { serializable: true }))?.value, 'v');
     }
