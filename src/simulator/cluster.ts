@@ -30,7 +30,7 @@ import {
 import { DiskFaultCells } from '../transport/disk-faults.js';
 import { createDoorbell, Doorbell, RUNG } from '../transport/doorbell.js';
 import { type Faults, LinkFaultCells } from '../transport/faults.js';
-import { CELL_TAIL, createLink, type LinkBuffers } from '../transport/layout.js';
+import { CELL_HEAD, CELL_TAIL, createLink, type LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
 import { BlockingTurn, type Drive } from './blocking-syncs.js';
 import { PowerCut, ProcessKill } from './disk/disk.js';
@@ -210,6 +210,13 @@ export class SimulatedCluster {
     if (!member.isUp) return;
     this.log(`${member.identity.name} loses power`);
     this.#takeDown(member, 'power');
+  }
+
+  /** Discards the messages of a member that the host has not read yet. The member must go down before its next turn. */
+  dropResponses(member: SimulatedMember): void {
+    if (!member.hasResponses) return;
+    const cells = new Int32Array(member.toHost!.memory);
+    cells[CELL_TAIL] = cells[CELL_HEAD]!;
   }
 
   /** Kills a member's process. All its writes survive, whether synced or not. */

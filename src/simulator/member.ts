@@ -8,7 +8,7 @@ import type { Ticker } from '../member/server/ticker.js';
 import type { Clock } from '../runtime/clock.js';
 import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
-import type { LinkBuffers } from '../transport/layout.js';
+import { type LinkBuffers, unreadBytes } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
 import { RejectedWrites } from '../transport/rejected-writes.js';
 import type { BlockingTurn, Drive } from './blocking-syncs.js';
@@ -82,6 +82,11 @@ export class SimulatedMember {
 
   get paused(): boolean {
     return this.isUp && this.pausedUntilMs > this.port.clock.nowMs();
+  }
+
+  /** Whether the ring to the host has messages that the host has not read yet. */
+  get hasResponses(): boolean {
+    return this.isUp && unreadBytes(this.toHost!) > 0;
   }
 
   /** The time until which the member is blocked by its drive; 0 without one. */
