@@ -1,88 +1,70 @@
-/** The faults of `simulate({ faults: true })`: one after the other, so never at two members at a time. */
-import type { Prng } from '../base/prng.js';
+/**
+ * The random faults of a run: one schedule for the members, and one for each proxy.
+ *
+ * The proxies have their own random source, so opening one does not shift the random numbers of the members' faults.
+ */
+import { Prng } from '../base/prng.js';
+import type { TestProxy } from '../host/cluster/test-cluster.js';
 import type { SimulatedCluster } from './cluster.js';
 import type { FaultLog } from './fault-log.js';
-import type { SimulatedMember } from './member.js';
-
-const GAP_MS_MAX = 6_000;
-const FAULT_MS_MAX = 6_000;
-const LOSSY = { dropRate: 0.05, minDelayMs: 0, maxDelayMs: 30, duplicateRate: 0.05, reorderRate: 0.1 };
+import { FaultSchedule } from './fault-schedule.js';
+import { createMemberFaults } from './member-faults.js';
+import { createProxyFaults } from './proxy-faults.js';
+import type { VirtualTime } from './time.js';
 
 export class FaultInjector {
-  readonly #cluster: SimulatedCluster;
-  readonly #log: FaultLog;
-  readonly #prng: Prng;
-  #isStopped = false;
+  readonly #time: VirtualTime;
+  readonly #proxyPrng: Prng;
+  readonly #members: FaultSchedule;
+  /** By the name of the proxy. */
+  readonly #proxies = new Map<string, FaultSchedule>();
+  #state: 'new' | 'running' | 'stopped' = 'new';
 
-  constructor(cluster: SimulatedCluster, log: FaultLog, prng: Prng) {
-    this.#cluster = cluster;
-    this.#log = log;
-    this.#prng = prng;
-  }
-
-  get isStopped(): boolean {
-    return this.#isStopped;
-  }
-
-  /** Schedules the next fault. The end of each fault schedules another. */
-  schedule(): void {
-    this.after(this.#prng.nextBelow(GAP_MS_MAX), () => this.#injectNext());
-  }
-
-  /** Runs `action` after `delayMs`, unless the injector has been stopped by then. */
-  after(delayMs: number, action: () => void): void {
-    this.#cluster.time.after(delayMs, () => this.#isStopped || action());
-  }
-
-  /** Begins and ends no more faults. The caller undoes the current one. */
-  stop(): void {
-    this.#isStopped = true;
-  }
-
-  #injectNext(): void {
-    const { members, leader } = this.#cluster;
-    const anyMember = members[this.#prng.nextBelow(members.length)]!;
-    // Faults of the leader find more bugs.
-    const member = leader !== undefined && this.#prng.nextBelow(2) === 0 ? leader : anyMember;
-    const durationMs = this.#prng.nextBelow(FAULT_MS_MAX);
-    const end = this.#begin(member, durationMs);
-    this.after(durationMs, () => {
-      end();
-      this.schedule();
-    });
-  }
-
-  /** Begins a random fault. Returns the function that ends it. */
-  #begin(member: SimulatedMember, durationMs: number): () => void {
-    const cluster = this.#cluster;
-    const log = this.#log;
-    const { name } = member.identity;
-    const subject = member === cluster.leader ? `${name} (the leader)` : name;
-    const heal = (): void => {
-      log.record('the network healed');
-      cluster.setLinkFaults(() => ({}));
+  constructor(cluster: SimulatedCluster, log: FaultLog, seed: number) {
+    const prng = new Prng(seed + 6_000_003);
+    this.#time = cluster.time;
+    this.#proxyPrng = new Prng(seed + 9_000_003);
+    this.#members = new FaultSchedule(cluster.time, prng, createMemberFaults(cluster, log, prng), () => this.isRunning);
+    cluster.onTurn = member => {
+      if (member.hasResponses) for (const schedule of this.#schedules) schedule.onResponse(member);
     };
-    switch (this.#prng.nextBelow(4)) {
-      case 0:
-        log.record(`${subject} lost power`);
-        cluster.cutPower(member);
-        return () => {
-          log.record(`${name} started`);
-          cluster.start(member);
-        };
-      case 1:
-        log.record(`${subject} was paused`);
-        cluster.pause(member, durationMs);
-        return () => log.record(`${name} resumed`);
-      case 2:
-        log.record(`${subject} was partitioned from the others`);
-        cluster.log(`${name} is partitioned from the others`);
-        cluster.setLinkFaults((from, to) => ({ cut: from === member.position || to === member.position }));
-        return heal;
-      default:
-        log.record('all links became lossy');
-        cluster.setLinkFaults(() => LOSSY);
-        return heal;
-    }
+  }
+
+  get isRunning(): boolean {
+    return this.#state === 'running';
+  }
+
+  /** Begins to inject faults, unless `stop` has been called. */
+  start(): void {
+    if (this.#state !== 'new') return;
+    this.#state = 'running';
+    for (const schedule of this.#schedules) schedule.scheduleNext();
+  }
+
+  /** Begins and ends no more faults. The caller undoes the active ones. */
+  stop(): void {
+    this.#state = 'stopped';
+  }
+
+  /** Gives a new proxy its faults. */
+  addProxy(proxy: TestProxy): void {
+    const source = createProxyFaults(proxy, this.#proxyPrng);
+    const schedule = new FaultSchedule(this.#time, this.#proxyPrng, source, () => this.isRunning && !proxy.closed);
+    this.#proxies.set(proxy.name, schedule);
+    if (this.isRunning) schedule.scheduleNext();
+  }
+
+  /** Counts a request of any client for the faults of the members. */
+  onRequest(): void {
+    this.#members.onRequest();
+  }
+
+  /** Counts a request that has passed a proxy for the faults of that proxy. */
+  onProxyRequest(name: string): void {
+    this.#proxies.get(name)?.onRequest();
+  }
+
+  get #schedules(): FaultSchedule[] {
+    return [this.#members, ...this.#proxies.values()];
   }
 }

@@ -11,15 +11,26 @@ import { nextRound } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { SimulatedCluster } from './cluster.js';
 import { describeFailure } from './failure.js';
+import type { FaultCheck } from './fault-check.js';
+import { FaultInjector } from './fault-injector.js';
 import { FaultLog, formatSeconds } from './fault-log.js';
 import { inside, outside, type RunContext } from './node/context.js';
 import { ScenarioResources } from './node/resources.js';
 import type { Settings } from './options.js';
 import type { VirtualTime } from './time.js';
 import { createWorld, type World } from './world.js';
+import { WorldCluster } from './world-cluster.js';
 
 /** The code under test. The run ends when its result settles. */
 export type Scenario = (world: World) => unknown;
+
+/** The outcome of a run that has passed. */
+export interface RunResult {
+  /** A hash of all events in the cluster. */
+  readonly hash: string;
+  /** Whether a fault was active during a request. */
+  readonly hasMetFault: boolean;
+}
 
 /** A scenario that has not ended by then is taken to wait for something that never happens. */
 const SCENARIO_MS_MAX = 3_600_000;
@@ -49,20 +60,22 @@ export class Run implements RunContext {
     this.#faultLog = new FaultLog(this.time);
   }
 
-  /** Runs `scenario` to its end. Resolves with the hash of the run, or rejects with its first error. */
-  async execute(scenario: Scenario): Promise<string> {
+  /** Runs `scenario` to its end. Rejects with the first error of the run. */
+  async execute(scenario: Scenario): Promise<RunResult> {
     const resources = new ScenarioResources(this);
+    let faultCheck: FaultCheck | undefined;
     try {
-      inside(this, () => this.#start(scenario));
-      await this.#drive(resources);
+      faultCheck = inside(this, () => this.#start(scenario)).cluster.faultCheck;
+      await this.#drive(resources, faultCheck);
     } catch (error) {
       this.fail(error);
     }
     this.hasEnded = true;
+    const hasMetFault = faultCheck?.hasMetFault === true;
     resources.close(this.#hasRealIo);
     // Pending calls would keep the process alive.
     for (const { port } of this.#cluster.members) port.detach();
-    if (this.#failure === undefined) return this.#cluster.trace.hash;
+    if (this.#failure === undefined) return { hash: this.#cluster.trace.hash, hasMetFault };
     const { seed } = this.#settings;
     const simulatedMs = this.time.nowMs;
     throw describeFailure(this.#failure.error, { seed, simulatedMs, recentFaults: this.#faultLog.recent });
@@ -73,23 +86,31 @@ export class Run implements RunContext {
     this.#hasRealIo ||= error instanceof KvorumError && error.code === 'KVORUM_SIMULATION_REAL_IO';
   }
 
-  #start(scenario: Scenario): void {
+  #start(scenario: Scenario): World {
+    const { seed, faults } = this.#settings;
     const cluster = this.#cluster;
     cluster.bootstrap();
     if (!cluster.run(this.time.nowMs + READY_MS_MAX, () => cluster.members.every(({ isReady }) => isReady))) {
       throw new KvorumError('KVORUM_SIMULATION_FAILED', 'the simulated cluster did not start; report this as a bug');
     }
     cluster.onEnd = member => void this.time.after(RESTART_DELAY_MS, () => cluster.start(member));
-    Promise.resolve(scenario(createWorld(this, cluster, this.#faultLog, this.#settings))).then(
+    const randomFaults = new FaultInjector(cluster, this.#faultLog, seed);
+    const world = createWorld(new WorldCluster(this, cluster, this.#faultLog, randomFaults), this.time, seed);
+    const runScenario = async (): Promise<void> => {
+      if (faults) randomFaults.start();
+      await scenario(world);
+    };
+    runScenario().then(
       () => {
         this.#hasReturned = true;
       },
       error => this.fail(error),
     );
+    return world;
   }
 
   /** Alternates between the scenario and the cluster until the scenario has returned or the run has failed. */
-  async #drive(resources: ScenarioResources): Promise<void> {
+  async #drive(resources: ScenarioResources, faultCheck: FaultCheck): Promise<void> {
     const { time } = this;
     const endMs = time.nowMs + SCENARIO_MS_MAX;
     let mustYield = false;
@@ -99,6 +120,7 @@ export class Run implements RunContext {
     for (let instantRounds = 0; ; ) {
       await nextRound(realClock);
       resources.checkCryptoJobs();
+      faultCheck.sample();
       if (this.#hasReturned || this.#failure !== undefined) return;
       if (time.nowMs >= endMs) throw timeoutError();
       instantRounds = resources.timers.takeImmediates() ? instantRounds + 1 : 0;

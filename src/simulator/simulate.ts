@@ -18,6 +18,8 @@ let isRunning = false;
  * @returns A hash of all events in the cluster. Equal options and scenarios have equal hashes.
  * @throws The first error of a run, with the properties of `SimulationFailure`. That is the scenario's own error, an
  * uncaught error of its timers and background tasks, `KVORUM_SIMULATION_REAL_IO` or `KVORUM_SIMULATION_TIMEOUT`.
+ * @throws `KVORUM_SIMULATION_NO_FAULT` if all runs have passed, but no fault was active during any request, unless the
+ * option `faults` is false.
  * @throws `KVORUM_INVALID_OPTION` or `KVORUM_INVALID_ARGUMENT` for an invalid call, and `KVORUM_SIMULATION_IN_PROGRESS`
  * while another simulation runs in this thread.
  * @example
@@ -44,10 +46,22 @@ export async function simulate(options: SimulateOptions, scenario: (world: World
 async function runSeeds(settings: Settings, scenario: Scenario): Promise<string> {
   // Creates the timer that keeps the process alive during calls. Inside a run, it would count as real I/O.
   await keepAliveUntil(Promise.resolve());
-  if (settings.runs === 1) return await new Run(settings).execute(scenario);
   const series = new Trace();
+  let hasMetFault = false;
   for (let seed = settings.seed; seed < settings.seed + settings.runs; seed += 1) {
-    series.addBytes(Buffer.from(await new Run({ ...settings, seed }).execute(scenario)));
+    const result = await new Run({ ...settings, seed }).execute(scenario);
+    series.addBytes(Buffer.from(result.hash));
+    hasMetFault ||= result.hasMetFault;
   }
+  if (settings.faults && !hasMetFault) throw noFaultError(settings);
   return series.hash;
+}
+
+function noFaultError({ seed, runs }: Settings): KvorumError {
+  const series = runs === 1 ? `the run with seed ${seed}` : `${runs} runs from seed ${seed}`;
+  return new KvorumError(
+    'KVORUM_SIMULATION_NO_FAULT',
+    `no fault was active during a request in ${series}; make the scenario await a request before it returns ` +
+      'or calls healAll(), or set faults: false',
+  );
 }

@@ -83,13 +83,12 @@ test('a pinned client and a client behind a proxy lose a write that follows the 
 });
 
 test('under random faults, cluster.client() loses a write that follows a power cut of the leader', async () => {
-  let lost = 0;
-  await simulate({ seed: 1, runs: 10 }, async ({ cluster, sleep }) => {
-    const leader = await cluster.waitForLeader();
-    for (let checks = 0; checks < 600 && leader.running && cluster.leader() === leader; checks++) await sleep(10);
-    if (leader.running) return;
+  await simulate({ seed: 1 }, async ({ cluster, sleep }) => {
+    let leader = cluster.leader();
+    while (leader?.running !== false) {
+      leader = cluster.leader();
+      await sleep(10);
+    }
     await assert.rejects(cluster.client().put('k', 'v'), { code: GrpcCode.Unavailable });
-    lost += 1;
   });
-  assert.ok(lost > 0, 'no seed has cut the power of the leader');
 });
