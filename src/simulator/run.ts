@@ -87,7 +87,7 @@ export class Run implements RunContext {
   }
 
   #start(scenario: Scenario): World {
-    const { seed, faults } = this.#settings;
+    const { seed, faults, setup } = this.#settings;
     const cluster = this.#cluster;
     cluster.bootstrap();
     if (!cluster.run(this.time.nowMs + READY_MS_MAX, () => cluster.members.every(({ isReady }) => isReady))) {
@@ -97,6 +97,7 @@ export class Run implements RunContext {
     const randomFaults = new FaultInjector(cluster, this.#faultLog, seed);
     const world = createWorld(new WorldCluster(this, cluster, this.#faultLog, randomFaults), this.time, seed);
     const runScenario = async (): Promise<void> => {
+      if (setup !== undefined) await setup(world);
       if (faults) randomFaults.start();
       await scenario(world);
     };

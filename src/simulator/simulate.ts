@@ -13,7 +13,7 @@ let isRunning = false;
  * Runs `scenario` against a simulated cluster, once for each seed. Inside the scenario, timers, clocks and random
  * values follow the simulation, and real I/O is an error. Other code in the thread is not affected.
  *
- * @param options - The first seed, the number of runs and the shape of the cluster.
+ * @param options - The first seed, the number of runs, the shape of the cluster and its setup.
  * @param scenario - The code under test. A run ends when its promise settles; pending timers and calls are dropped.
  * @returns A hash of all events in the cluster. Equal options and scenarios have equal hashes.
  * @throws The first error of a run, with the properties of `SimulationFailure`. That is the scenario's own error, an
