@@ -4,10 +4,16 @@ export class FaultCheck {
   hasMetFault = false;
   readonly #hasFault: () => boolean;
   #open = 0;
+  #isStarted = false;
 
   /** `hasFault` returns whether a fault is active now, whether it is random or the scenario's own. */
   constructor(hasFault: () => boolean) {
     this.#hasFault = hasFault;
+  }
+
+  /** Begins to look for faults. Until then, a run does not pay for the check. */
+  start(): void {
+    this.#isStarted = true;
   }
 
   /** Counts a call or a stream as open, until the returned function is called. */
@@ -22,6 +28,6 @@ export class FaultCheck {
 
   /** Looks for a fault. Call it whenever one may have begun. */
   sample(): void {
-    this.hasMetFault ||= this.#open > 0 && this.#hasFault();
+    this.hasMetFault ||= this.#isStarted && this.#open > 0 && this.#hasFault();
   }
 }

@@ -28,7 +28,7 @@ export type Scenario = (world: World) => unknown;
 export interface RunResult {
   /** A hash of all events in the cluster. */
   readonly hash: string;
-  /** Whether a fault was active during a request. */
+  /** Whether a fault was active during a request. Always false without random faults. */
   readonly hasMetFault: boolean;
 }
 
@@ -98,7 +98,10 @@ export class Run implements RunContext {
     const world = createWorld(new WorldCluster(this, cluster, this.#faultLog, randomFaults), this.time, seed);
     const runScenario = async (): Promise<void> => {
       if (setup !== undefined) await setup(world);
-      if (faults) randomFaults.start();
+      if (faults) {
+        randomFaults.start();
+        world.cluster.faultCheck.start();
+      }
       await scenario(world);
     };
     runScenario().then(

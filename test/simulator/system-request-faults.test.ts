@@ -179,6 +179,13 @@ test('setup meets no fault, and the first request of the scenario still meets on
       assert.equal(kv?.version, 20);
     });
   }
+});
+
+test('a fault during a request of setup does not count', async () => {
+  const setup = async ({ cluster }: World): Promise<void> => {
+    cluster.inject({ method: 'Put', delayMs: 10 });
+    await cluster.client().put('k', 'v');
+  };
   await assert.rejects(simulate({ seed: 1, setup }, ignore), NO_FAULT);
 });
 
