@@ -112,6 +112,11 @@ const untested: Record<string, Scenario> = {
     await cluster.healAll();
     await cluster.client().put('k', 'v');
   },
+  'has only a rule that never fires': async ({ cluster }) => {
+    await cluster.healAll();
+    cluster.inject({ key: 'misspelled', error: 'timeout' });
+    await cluster.client().put('k', 'v');
+  },
   'injects its own fault after its request and watch have ended': async ({ cluster, sleep }) => {
     await cluster.healAll();
     const watch = cluster.client().watch('k');
