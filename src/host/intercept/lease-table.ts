@@ -26,7 +26,7 @@ export interface Renewal {
   readonly renewer: Renewer;
   /** The value of `renewalCount` after this renewal. */
   readonly number: number;
-  /** Whether its connection had granted or renewed the lease before, and so was not opened for one renewal. */
+  /** Whether its connection also had the previous grant or renewal, and so was not opened for one renewal. */
   readonly reusesConnection: boolean;
   /** The time from the grant to this renewal; infinite unless it is the first. */
   readonly sinceGrantMs: number;
