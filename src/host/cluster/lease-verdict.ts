@@ -50,7 +50,7 @@ function isRenewing({ stream, hasRenewed, isBlocked, isReachable }: Evidence): b
 }
 
 function hasStopped({ stream, isBlocked, isReachable, answersProbes, probe }: Evidence, waitedMs: number): boolean {
-  if (isBlocked) return true;
+  if (isBlocked || (stream === 'open' && !isReachable)) return true;
   if (probe === 'running') return false;
   if (stream === 'released') return true;
   if (stream === 'single' || !answersProbes) return false;

@@ -20,7 +20,8 @@ const TABLE: [string, Partial<Evidence>[], Verdict, waitedMs?: number][] = [
   ['a renewal has arrived on an open stream', [RENEWED], 'renewed'],
   ['a renewal has arrived as a single request', [{ ...RENEWED, stream: 'single' }], 'renewed'],
   ['a renewal has arrived after a probe was ignored', [{ ...GO, ...RENEWED, probe: 'ignored' }], 'renewed'],
-  ['a renewal has arrived at a member without a leader', [{ ...RENEWED, isReachable: false }], 'undecided'],
+  ['a single renewal has met no leader', [{ ...RENEWED, stream: 'single', isReachable: false }], 'undecided'],
+  ['a renewal waits on a stream without a leader', [{ ...RENEWED, isReachable: false }], 'abandoned', 0],
   ['a renewal has failed', [{ ...RENEWED, stream: 'broken' }], 'undecided'],
   ['its client has renewed and then released it', [{ ...RENEWED, stream: 'released' }], 'abandoned'],
   ['its client has renewed it and is now cut off', [{ ...RENEWED, isBlocked: true }], 'abandoned'],
@@ -30,7 +31,7 @@ const TABLE: [string, Partial<Evidence>[], Verdict, waitedMs?: number][] = [
   ['an unknown client has sent single renewals', [{ stream: 'single' }], 'undecided'],
   ['the stream of an unknown client is broken', [{ stream: 'broken' }], 'undecided'],
   ['the member of an unknown client is down', [{ stream: 'broken', isReachable: false }], 'undecided'],
-  ['the member of an unknown client is partitioned', [{ isReachable: false }], 'undecided'],
+  ['an unknown client stays at a partitioned member', [{ isReachable: false }], 'abandoned', 0],
   ['an unknown client has released it', [{ stream: 'released' }], 'abandoned'],
   ['a client with single renewals is cut off', [{ stream: 'single', isBlocked: true }], 'abandoned'],
 
@@ -48,7 +49,7 @@ const TABLE: [string, Partial<Evidence>[], Verdict, waitedMs?: number][] = [
     [{ ...GO, stream: 'broken', isReachable: false, probe: 'running' }],
     'undecided',
   ],
-  ['the member of a Go client is paused', [{ ...GO, isReachable: false }], 'abandoned'],
+  ['the member of a Go client is paused', [{ ...GO, isReachable: false }], 'abandoned', 0],
 
   ['one client has released it and another renews it', [{ stream: 'released' }, RENEWED], 'renewed'],
   ['one client has released it and another is silent', [{ stream: 'released' }, {}], 'undecided'],

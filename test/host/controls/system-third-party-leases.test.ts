@@ -182,6 +182,15 @@ test('the lease of an unknown client is undecided until it renews after a kill o
   assert.deepEqual((await cluster.advance(TWO_TTLS)).keptAlive, [id]);
 });
 
+test('advance expires the lease of an unknown client whose stream stays at a partitioned member', async t => {
+  const cluster = await startTestCluster(t, ONE_THREAD);
+  const [member] = followersOf(cluster);
+  const { id } = await hold(t, cluster, member.endpoint, {});
+  await waitUntilSettled(cluster);
+  cluster.partition(member);
+  assert.deepEqual((await cluster.advance(TWO_TTLS)).expired, [id]);
+});
+
 test('after silent connections, advance keeps only the lease of the client that has reconnected', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const [first, second] = [
