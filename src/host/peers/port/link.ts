@@ -131,9 +131,12 @@ export class Link implements PeerLink {
     void this.#dial();
   }
 
-  /** Takes the paused connection that the peer has dialed. It replaces an earlier one. */
-  accept(socket: Socket, greeting: Greeting): void {
+  /** Takes the paused connection that the peer has dialed. It replaces an earlier one. `confirm` responds to the peer. */
+  accept(socket: Socket, greeting: Greeting, confirm: () => void): void {
+    // Before the response, or the peer would connect with this member's old dial. The next dial would then reset the
+    // peer's link in the same way, and so on without end.
     if (this.isConnected) this.reset();
+    confirm();
     this.#accepted?.destroy();
     this.#accepted = socket;
     this.#greeting = greeting;

@@ -178,8 +178,7 @@ export class PeerPort {
       return this.#reject(socket, TOO_MANY_CALLERS);
     this.#listener.release(socket);
     socket.pause().unshift(head);
-    confirmUpgrade(socket);
-    this.#linkTo(greeting.from, context).accept(socket, greeting);
+    this.#linkTo(greeting.from, context).accept(socket, greeting, () => confirmUpgrade(socket));
   }
 
   #reject(socket: Socket, rejection: Rejection): void {

@@ -133,6 +133,18 @@ test('a link gives up a dial that a proxy holds open when the peer calls, withou
   await connected(a, b);
 });
 
+test('a link settles after the peer has given up a dial that this member had accepted', async t => {
+  const [a, b] = [await openPort(t, 'a'), await openPort(t, 'b')];
+  // This call stands for the dial that `b` has given up. `a` connects with it, and `b` dials again.
+  await greet(t, a.url, { from: 'b', to: 'a', peerUrls: b.peerUrls, splitsDirections: true });
+  await eventually(() => a.events.includes('disconnect b'));
+  const [toB, toA] = await connected(a, b);
+  for (let round = 0; round < 20; round++) {
+    await deliver(toB, b);
+    await deliver(toA, a);
+  }
+});
+
 test('close delivers the frames that are still buffered', async t => {
   const { a, b, toB } = await openPair(t);
   toB.send(Raft, 0, 0, Buffer.alloc(10));
