@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -23,6 +24,9 @@ const (
 var (
 	bug       = strings.Join(os.Args[1:], "")
 	endpoints = strings.Split(os.Getenv("KVORUM_ENDPOINTS"), ",")
+
+	// Even a buggy variant retries this, or a slow start would leave the drill nothing to test.
+	errNotRegistered = errors.New("the registration has failed")
 )
 
 func main() {
@@ -50,7 +54,12 @@ func main() {
 }
 
 func repeat(client *clientv3.Client, step func(*clientv3.Client) error, givesUp bool) {
-	for log.Print(step(client)); !givesUp; log.Print(step(client)) {
+	for {
+		err := step(client)
+		log.Print(err)
+		if givesUp && !errors.Is(err, errNotRegistered) {
+			return
+		}
 		time.Sleep(retryDelay)
 		if bug != "isolate-member" {
 			useMembersWithLeader(client)
@@ -78,10 +87,10 @@ func register(client *clientv3.Client) error {
 	defer cancel()
 	lease, err := client.Grant(ctx, 5)
 	if err != nil {
-		return err
+		return errors.Join(errNotRegistered, err)
 	}
 	if _, err = client.Put(ctx, fmt.Sprintf("services/api/%x", lease.ID), "up", clientv3.WithLease(lease.ID)); err != nil {
-		return err
+		return errors.Join(errNotRegistered, err)
 	}
 	if bug == "restart" {
 		return renewUntilError(client, lease.ID)
