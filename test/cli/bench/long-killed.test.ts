@@ -1,8 +1,9 @@
 /** However `kvorum bench` ends, the clusters that it has started and their files go with it. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { DESCRIPTION_FILE } from '../../../src/host/data/description-file.js';
 import { DirectoryLock } from '../../../src/host/data/lock.js';
 import { startKvorum } from '../../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
@@ -33,7 +34,10 @@ async function checkEnd(t: TestContext, args: readonly string[], servers: number
     () => listProcesses(TMPDIR),
     lines => lines.length === servers,
   );
-  await eventually(() => readdirSync(TMPDIR, { recursive: true }).some(name => name.includes('cluster.json')));
+  // A recursive listing fails if a starting server renames a folder, as etcd does with wal.tmp.
+  await eventually(() =>
+    listTemporaryFiles(TMPDIR).some(name => existsSync(join(TMPDIR, name, 'data', DESCRIPTION_FILE))),
+  );
   for (const name of listTemporaryFiles(TMPDIR))
     assert.equal(DirectoryLock.takeAbandoned(join(TMPDIR, name)), undefined);
   // The output ends with the watchdogs.
