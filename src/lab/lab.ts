@@ -290,7 +290,7 @@ function createContext(cluster: Cluster, { initial, proxy, isPrivate = false }: 
     proxy,
     load: new LoadGenerator(cluster, () => listMembers(cluster)),
     rules: new Rules(cluster, isPrivate),
-    advancedSeconds: 0,
+    initialClockOffsetMs: cluster.host.clockOffset.ms,
   };
 }
 

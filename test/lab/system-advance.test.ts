@@ -1,4 +1,4 @@
-/** `keep` and `expire` of the lab's `advance`. test/testing/contract.ts has their meaning. */
+/** The lab's `advance`. test/testing/contract.ts has the meaning of `keep` and `expire`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
@@ -22,6 +22,13 @@ test('lab advance takes a key or a lease ID for each --keep and --expire', async
   const args = ['advance', '1h', '--keep', 'a,b', '--keep', formatLeaseId(second.id), '--expire', 'held'];
   assert.equal(await labCommand([...args, '--lab', lab.variable], { out() {}, error() {} }), 0);
   assert.deepEqual(new Set(await client.leases()), new Set([first.id, second.id]));
+});
+
+test("the lab's state has the time by which the clock has moved, also without the lab", async t => {
+  const { cluster, lab, readState } = await startTestLab(t, { members: 1 });
+  await requestLab(lab.variable, '/lab/advance', { post: { seconds: 10 } });
+  await cluster.advance({ seconds: 0.5 });
+  assert.equal((await readState()).clock.advancedSeconds, 10.5);
 });
 
 test('with auth, advance finds keys without a login, and quotes them in no error and no event', async t => {

@@ -84,12 +84,12 @@ export class Host {
   readonly #closed = createDeferred<void>();
   /** Resolves when `close()` has finished, even with an error. */
   readonly whenClosed = this.#closed.promise;
+  readonly clockOffset = new ClockOffset();
   lab: OwnedLab | undefined;
   readonly #remote: RemoteMembers | undefined;
   readonly #memberName: string | undefined;
   readonly #mesh = new Mesh();
   readonly #doorbell = createDoorbell();
-  readonly #clockOffset = new ClockOffset();
   readonly #rejectedWrites = new RejectedWrites();
   readonly #sharedFlush = new SharedFlush();
   readonly #stopTrackingConnections = trackOwnConnections();
@@ -126,7 +126,7 @@ export class Host {
     this.damage = new DamageReport(membership, directory);
     this.controls = new ClusterControls({
       clock: realClock,
-      clockOffset: this.#clockOffset,
+      clockOffset: this.clockOffset,
       network: this.#mesh,
       membership,
       electionTimeoutMs: options.settings.electionTimeoutMs,
@@ -328,7 +328,7 @@ export class Host {
       mayBootstrap: !(isInitial ? bootstrap.description.complete : added?.complete === true),
       doorbell: this.#mesh.doorbell(position),
       hostDoorbell: this.#doorbell,
-      clockOffset: this.#clockOffset.buffer,
+      clockOffset: this.clockOffset.buffer,
       rejectedWrites: this.#rejectedWrites.buffer,
       sharedFlush: this.#remote === undefined ? this.#sharedFlush.buffer : undefined,
       peers: () => this.#mesh.peersOf(position),
