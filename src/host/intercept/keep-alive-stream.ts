@@ -3,7 +3,6 @@
  * `'after'` it acts on the response. The member responds in the order of the requests, and both keep that order.
  * It notes the responses in the table of leases, and for a third-party client also the renewals and the stream's end.
  */
-import type { Timer } from '../../runtime/clock.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { decode, encode, type MessageInput } from '../../wire/schema.js';
 import { type Call, type CancelReason, isThirdParty, requiresLeader } from '../grpc/call.js';
@@ -15,10 +14,6 @@ import { type OpenRenewals, Renewer } from './renewer.js';
 import { summarizeRequest, summarizeResponse } from './request.js';
 import type { InjectedRule } from './rule.js';
 import { InterceptedStream } from './stream.js';
-
-/** A stream is long-lived after 400 to 600 ms. That is counted in ticks, of which a blocked host uses up only one. */
-const TICK_MS = 200;
-const LONG_LIVED_TICKS = 3;
 
 interface Renewal {
   readonly passage: Passage;
@@ -34,7 +29,6 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
   /** Undefined for kvorum's client. */
   readonly #renewer: Renewer | undefined;
   readonly #requiresLeader: boolean;
-  readonly #ticker: Timer | undefined;
   #hasRenewed = false;
   /** The header of the last response to a third-party client. */
   #header: MessageInput<'etcdserverpb.ResponseHeader'> | undefined;
@@ -43,18 +37,12 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
     super(call, registry, origin);
     this.#requiresLeader = requiresLeader(call);
     if (!isThirdParty(call)) return;
-    const renewer = new Renewer(registry.clock, call, origin.member, this);
-    let ticks = 0;
-    const tick = (): void => {
-      ticks = this.#hasRenewed && this.#header === undefined ? 0 : ticks + 1;
-      if (ticks < LONG_LIVED_TICKS) return;
-      this.#ticker?.close();
-      renewer.isLongLived = true;
-      registry.leases.onLongLived?.();
-    };
-    this.#renewer = renewer;
-    this.#ticker = registry.clock.setInterval(tick, TICK_MS).unref();
-    registry.leases.renewers.add(renewer);
+    this.#renewer = new Renewer(registry.clock, call, origin.member, this, () => registry.leases.onLongLived?.());
+    registry.leases.renewers.add(this.#renewer);
+  }
+
+  get awaitsFirstResponse(): boolean {
+    return this.#hasRenewed && this.#header === undefined;
   }
 
   /** Returns whether renewals are blocked, or would be from now on. `advance` then lets their leases expire. */
@@ -161,7 +149,6 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
   }
 
   #closeRenewer(end: Renewer['end']): void {
-    this.#ticker?.close();
     this.#renewer?.close(end);
     if (this.#renewer) this.registry.leases.renewers.delete(this.#renewer);
   }

@@ -16,9 +16,14 @@ import { type Call, type Peer, requiresLeader } from '../grpc/call.js';
 const PROBE_TTL_SECONDS = 2;
 const PROBE_INTERVAL_MS = 1_500;
 const PROBE_ROUNDS = 2;
+/** A stream is long-lived after 400 to 600 ms. That is counted in ticks, of which a blocked host uses up only one. */
+const TICK_MS = 200;
+const LONG_LIVED_TICKS = 3;
 
 /** What `advance` needs of an open stream. */
 export interface OpenRenewals {
+  /** Whether the first renewal is unanswered. A stream for a single renewal stays open for as long as that lasts. */
+  readonly awaitsFirstResponse: boolean;
   respond(id: bigint, ttlSeconds: number): void;
   failOver(): void;
   isStalled(): boolean;
@@ -40,11 +45,12 @@ export class Renewer {
   /** Whether the stream has lasted longer than one for a single renewal, which takes any response for its own. */
   isLongLived = false;
   readonly #clock: Clock;
+  readonly #ticker: Timer;
   readonly #openedMs: number;
   #endedMs = Number.POSITIVE_INFINITY;
   readonly #probes = new Map<bigint, Timer>();
 
-  constructor(clock: Clock, call: Call, member: string, stream: OpenRenewals) {
+  constructor(clock: Clock, call: Call, member: string, stream: OpenRenewals, onLongLived: () => void) {
     this.member = member;
     this.peer = call.peer;
     this.stream = stream;
@@ -53,10 +59,20 @@ export class Renewer {
     this.answersProbes = isGoOrJava && requiresLeader(call);
     this.#clock = clock;
     this.#openedMs = clock.nowMs();
+    let ticks = 0;
+    const tick = (): void => {
+      ticks = stream.awaitsFirstResponse ? 0 : ticks + 1;
+      if (ticks < LONG_LIVED_TICKS) return;
+      this.#ticker.close();
+      this.isLongLived = true;
+      onLongLived();
+    };
+    this.#ticker = clock.setInterval(tick, TICK_MS).unref();
   }
 
   /** A later cause replaces an earlier one: a single renewal can fail after its client has ended the stream. */
   close(end: Renewer['end']): void {
+    this.#ticker.close();
     this.stream = undefined;
     this.end = end;
     this.#endedMs = Math.min(this.#endedMs, this.#clock.nowMs());
