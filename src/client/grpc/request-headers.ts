@@ -53,7 +53,7 @@ export class RequestHeaders {
     }
     if (requireLeader === true) sets.push(REQUIRE_LEADER);
     if (this.#origin.isInternal === true || hints?.isInternal === true) sets.push(INTERNAL);
-    if (hints?.renewsPromptly === true || path === LEASE_GRANT_PATH) sets.push(PROMPT_RENEWALS);
+    if (hints?.renewsPromptly === true) sets.push(PROMPT_RENEWALS);
     if (hints?.wantsRevisionFirst === true) sets.push(REVISION_FIRST);
     if (hints?.lockName !== undefined) sets.push(new HeaderSet([[LOCK_NAME_METADATA, encodeLockName(hints.lockName)]]));
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
@@ -69,6 +69,7 @@ export class RequestHeaders {
       ':authority': this.#origin.authority,
       'content-type': 'application/grpc',
       te: 'trailers',
+      ...(path === LEASE_GRANT_PATH && { [PROMPT_RENEWALS_METADATA]: 'true' }),
     });
     this.#byPath.set(path, set);
     return set;
