@@ -32,7 +32,8 @@ async function runPlainLoop(endpoints: string): Promise<void> {
   const client = connection.namespace('bench/0000/');
   let iteration = 0;
   const loop = async (): Promise<void> => {
-    while (iteration < ITERATIONS) await iterate({ client, iteration: iteration++, data: undefined });
+    while (iteration < ITERATIONS)
+      await iterate({ client, iteration: iteration++, data: undefined, step: async (_, run) => run() });
   };
   await Promise.all(Array.from({ length: Number(flags.clients) }, loop));
 }

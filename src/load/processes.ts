@@ -1,5 +1,5 @@
 /** Reads the CPU time and memory of processes from Linux's /proc. The results are undefined where it is unavailable. */
-import { readMemoryBytes, readProcessStat } from '../runtime/proc.js';
+import { listProcessStats, readMemoryBytes, readProcessStat } from '../runtime/proc.js';
 
 /** The unit of CPU times in /proc, on every supported platform. */
 export const CLOCK_TICK_MS = 10;
@@ -13,6 +13,15 @@ export function cpuMicros(pids: readonly number[]): number | undefined {
     ticks += stat.cpuTicks;
   }
   return ticks * CLOCK_TICK_MS * 1_000;
+}
+
+/** Returns the CPU time of a session's processes and their descendants in microseconds, including those that have exited. */
+export function treeCpuMicros(sessionId: number): number | undefined {
+  const stats = listProcessStats();
+  const tree = new Set(stats.filter(stat => stat.sessionId === sessionId));
+  for (const { pid } of tree) for (const stat of stats) if (stat.parentPid === pid) tree.add(stat);
+  const ticks = [...tree].reduce((sum, { cpuTicks, childCpuTicks }) => sum + cpuTicks + childCpuTicks, 0);
+  return tree.size === 0 ? undefined : ticks * CLOCK_TICK_MS * 1_000;
 }
 
 /** Returns the CPU time between two readings, or undefined if one is missing. */

@@ -14,6 +14,8 @@ interface ProcessStat {
   readonly sessionId: number;
   /** The user and system time in clock ticks. */
   readonly cpuTicks: number;
+  /** The same for the children that have exited, and for which the process has waited. */
+  readonly childCpuTicks: number;
   /** In clock ticks after boot. */
   readonly startTime: string;
 }
@@ -36,6 +38,7 @@ export function readProcessStat(pid: Process): ProcessStat | undefined {
     groupId: Number(field(5)),
     sessionId: Number(field(6)),
     cpuTicks: Number(field(14)) + Number(field(15)),
+    childCpuTicks: Number(field(16)) + Number(field(17)),
     startTime: field(22),
   };
 }

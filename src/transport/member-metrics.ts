@@ -120,6 +120,10 @@ export const SCALAR_METRICS = {
     "The total number of transactions of this member's clients whose comparison has failed.",
     'kvorum_txn_failed_comparisons_total',
   ),
+  keysRead: counter(
+    'The total number of keys in the ranges that this member has read, including those beyond a limit.',
+    'kvorum_keys_read_total',
+  ),
   pausedReads: gauge(
     'The current number of reads paused because their client does not read its responses.',
     'kvorum_held_reads',

@@ -7,13 +7,17 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { CLOCK_TICK_MS, cpuMicros, elapsed } from '../../load/processes.js';
 import { readStolenTicks } from '../../runtime/proc.js';
 import { percent } from './numbers.js';
+import { readScriptsCpuMicros } from './script-process.js';
 
 /** Cumulative CPU times. Only the differences between two readings have a meaning. */
 export interface CpuTimes {
   /** Sums over all CPUs of the machine. */
   readonly busyMs: number;
   readonly idleMs: number;
+  /** Of this process and its scripts. */
   readonly selfMicros: number;
+  /** True if `selfMicros` lacks the scripts, because the system does not report the time of their child processes. */
+  readonly lacksScripts?: boolean;
   readonly clusterMicros: number | undefined;
 }
 
@@ -23,7 +27,7 @@ export const BUSY_CPU_FRACTION = 0.25;
 /** A long run tolerates fewer busy samples than this fraction, because every machine has brief activity. */
 const BUSY_SAMPLE_FRACTION = 0.1;
 
-/** Returns the fraction of all CPUs that is used by processes other than this one and `ownPids`. */
+/** Returns the fraction of all CPUs that is used by processes other than this one, its scripts and `ownPids`. */
 export async function sampleOtherLoad(ownPids: readonly number[] = []): Promise<number> {
   const first = await measureOtherLoad(ownPids);
   // The kernel may still be freeing the memory and files of a cluster that the run has just stopped.
@@ -31,19 +35,22 @@ export async function sampleOtherLoad(ownPids: readonly number[] = []): Promise<
 }
 
 async function measureOtherLoad(ownPids: readonly number[]): Promise<number> {
-  const before = readCpuTimes(cpuMicros(ownPids));
+  const before = await readCpuTimes(cpuMicros(ownPids));
   await delay(SAMPLE_MS);
-  return calculateOtherLoad(before, readCpuTimes(cpuMicros(ownPids)));
+  return calculateOtherLoad(before, await readCpuTimes(cpuMicros(ownPids)));
 }
 
 /** Reads the CPU times. `clusterMicros` is the CPU time of the run's clusters outside this process. */
-export function readCpuTimes(clusterMicros: number | undefined): CpuTimes {
+export async function readCpuTimes(clusterMicros: number | undefined): Promise<CpuTimes> {
+  const scriptMicros = await readScriptsCpuMicros();
   const { user, system } = process.cpuUsage();
   const all = cpus();
   const stolenMs = (readStolenTicks() ?? 0) * CLOCK_TICK_MS;
   const busyMs = all.reduce((sum, { times }) => sum + times.user + times.nice + times.sys, stolenMs);
   // Linux's idle time leaves out the wait for a disk, so a slow disk would look like busy CPUs.
-  return { busyMs, idleMs: all.length * performance.now() - busyMs, selfMicros: user + system, clusterMicros };
+  const idleMs = all.length * performance.now() - busyMs;
+  const selfMicros = user + system + (scriptMicros ?? 0);
+  return { busyMs, idleMs, selfMicros, lacksScripts: scriptMicros === undefined, clusterMicros };
 }
 
 /** Returns the CPU time of this process and its clusters between two readings. */

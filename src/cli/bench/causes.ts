@@ -11,6 +11,7 @@ import type { Cause, Limit } from './cause-kinds.js';
 import type { Outcome } from './measure.js';
 import {
   countErrors,
+  describeScriptFailures,
   type Goal,
   isGeneratorLimited,
   isHeldBack,
@@ -127,7 +128,15 @@ function findQuota({ isCutShort }: Outcome): Cause | undefined {
 }
 
 function findErrors(outcome: Outcome, tolerated = 0): Cause | undefined {
-  if (countErrors(outcome) <= tolerated) return undefined;
+  if (countErrors(outcome) <= tolerated) {
+    const failures = describeScriptFailures(outcome);
+    if (failures.length === 0 || countErrors(outcome) > 0) return undefined;
+    return {
+      kind: 'errors',
+      evidence: `${failures.join(' and ')}, although no iteration threw an error`,
+      nextStep: 'read the errors below, and add --allow-errors if the script expects them',
+    };
+  }
   return {
     kind: 'errors',
     evidence:

@@ -66,9 +66,10 @@ export async function benchCommand(
   return exitCode;
 }
 
-function readBaseline(program: BenchProgram, { baseline: path, tolerance }: Values): Baseline | undefined {
+function readBaseline(program: BenchProgram, values: Values): Baseline | undefined {
+  const { baseline: path } = values;
   if (path === undefined || !('plan' in program)) return undefined;
-  return matchBaseline(program, readEarlierReport(path), path, tolerance);
+  return matchBaseline(program, readEarlierReport(path), path, values);
 }
 
 async function run(program: BenchProgram, values: Values, print: Printer, trapSignals: TrapSignals) {

@@ -44,6 +44,15 @@ interface Comparison {
   readonly ahead: number | undefined;
 }
 
+/** The figures by which requests, iterations and steps are compared. */
+export const STATISTICS = [
+  { statistic: 'throughput', unit: '/s', read: ({ perSecond }: Timed) => perSecond },
+  { statistic: 'p50', unit: 'ms', read: ({ latencyMs }: Timed) => latencyMs.p50 },
+  { statistic: 'p99', unit: 'ms', read: ({ latencyMs }: Timed) => latencyMs.p99 },
+] as const;
+
+type Timed = Pick<Outcome, 'perSecond' | 'latencyMs'>;
+
 /** Returns the first side's throughput, divided by that of the second side if there is one. */
 export function ratioOf([one, other]: readonly Outcome[]): number {
   return (one as Outcome).perSecond / (other?.perSecond ?? 1);

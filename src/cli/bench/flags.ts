@@ -103,6 +103,7 @@ const loadFlags = {
     help: 'warm-up time (default 1; --script: 5; the check: automatic)',
   },
   total: { kind: 'count', min: 1, help: 'run N requests instead of a fixed time' },
+  'allow-errors': { kind: 'boolean', help: '--script: accept failed calls and steps whose errors the script catches' },
 } as const satisfies FlagTable;
 
 const requestFlags = {
@@ -144,7 +145,13 @@ const outputFlags = {
   tolerance: {
     kind: 'percent',
     min: 0,
-    help: "exit with 1 if a throughput or a p99 is this much worse than the baseline's",
+    help: "exit with 1 if a throughput or p99 is this much worse than the baseline's, or a script does more work",
+  },
+  gate: {
+    kind: 'text',
+    placeholder: 'work',
+    choices: ['work'],
+    help: "--script: judge only the work per iteration against the baseline's, and no time",
   },
   ...helpFlags,
 } as const satisfies FlagTable;
@@ -190,6 +197,8 @@ export interface RunPlan {
   readonly operation: BenchOperation | 'script';
   /** The path of `--script`. A script uses none of the settings for keys, values, watches and leases. */
   readonly script?: string;
+  /** Set for a script. True if failed calls and steps do not fail the run. */
+  readonly allowsErrors?: boolean;
   readonly target: string;
   readonly vs: string | undefined;
   readonly clients: readonly number[];
@@ -315,6 +324,7 @@ export function createScriptPlan(values: Values, script: string): BenchPlan {
     ...createPlan(values, ['put']),
     operation: 'script',
     script,
+    allowsErrors: values['allow-errors'],
     warmup: values.warmup ?? SCRIPT_WARMUP_SECONDS,
   };
 }

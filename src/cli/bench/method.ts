@@ -3,6 +3,7 @@
 import { plural } from '../../base/prose.js';
 import type { PhaseResult } from '../../load/driver.js';
 import { count, milliseconds } from './numbers.js';
+import type { ScriptOutcome } from './script-outcome.js';
 
 /** The fraction of the offered rate that must be achieved. */
 export const MIN_RATE_FRACTION = 0.99;
@@ -19,6 +20,8 @@ export interface Goal {
 type RateResult = Pick<PhaseResult, 'perSecond'> & { readonly isBacklogSteady?: boolean };
 
 type MaybeScript = { readonly script?: unknown };
+
+type ScriptFailures = { readonly script?: Pick<ScriptOutcome, 'failures' | 'allowsErrors'> };
 
 /** The median and the range of repeated measurements. */
 export interface Spread {
@@ -45,16 +48,26 @@ export function isSustained(rate: number, { perSecond, isBacklogSteady = false }
 /** Returns the reasons why a fixed-rate measurement misses the goal; none if it reaches it. */
 export function findShortfalls(
   { rate, maxP99Ms }: Goal,
-  result: RateResult & Pick<PhaseResult, 'errors' | 'latencyMs'> & { readonly isCutShort: boolean } & MaybeScript,
+  result: RateResult & Pick<PhaseResult, 'errors' | 'latencyMs'> & { readonly isCutShort: boolean } & ScriptFailures,
 ): string[] {
   const failed = countErrors(result);
   const { p99 } = result.latencyMs;
   return [
     ...(isSustained(rate, result) ? [] : [`the rate was ${count(result.perSecond)}/s`]),
     ...(failed > 0 ? [`${plural(failed, nounOf(result))} failed`] : []),
+    ...describeScriptFailures(result),
     ...(p99 > maxP99Ms ? [`p99 was ${milliseconds(p99)}`] : []),
     ...(result.isCutShort ? ['the run stopped early to stay below the storage quota'] : []),
   ];
+}
+
+/** Returns phrases such as `3 calls failed` for the calls and steps of a script that fail the run. */
+export function describeScriptFailures({ script }: ScriptFailures): string[] {
+  if (script === undefined || script.allowsErrors) return [];
+  return (['step', 'call'] as const).flatMap(kind => {
+    const failed = script.failures.reduce((sum, failure) => sum + (failure.kind === kind ? failure.count : 0), 0);
+    return failed > 0 ? `${plural(failed, kind)} failed` : [];
+  });
 }
 
 /** Returns true if the load generator, rather than the server, may have determined the result. */

@@ -8,6 +8,7 @@ import {
   countPairs,
   createPlan,
   createScriptPlan,
+  isSet,
   MAX_CLIENTS,
   OPERATION_PAIRS,
   type RunPlan,
@@ -20,7 +21,7 @@ import type { Cell } from './measure.js';
 import { findMedian, type Goal } from './method.js';
 import { count } from './numbers.js';
 import type { Program } from './runner.js';
-import { checkScriptFile } from './script-thread.js';
+import { checkScriptFile } from './script-file.js';
 import { startScript } from './script-workload.js';
 import type { Target } from './target.js';
 import { countSuccesses, WARM_UP } from './warm-up.js';
@@ -37,9 +38,11 @@ export type BenchProgram = Program &
 /** Throws StartError if the arguments are invalid. */
 export function createProgram(values: Values, words: readonly string[]): BenchProgram {
   const [name, ...rest] = words;
-  if (values.tolerance !== undefined && values.baseline === undefined) {
-    throw invalidOption('--tolerance requires --baseline FILE, an earlier report of --json');
+  const judgment = (['tolerance', 'gate'] as const).find(flag => isSet(values, flag));
+  if (judgment !== undefined && values.baseline === undefined) {
+    throw invalidOption(`--${judgment} requires --baseline FILE, an earlier report of --json`);
   }
+  if (values.script === undefined) rejectFlags(values, ['allow-errors', 'gate'], 'bench without --script');
   if (name === undefined) {
     return values.script === undefined ? createGoalProgram(values) : createScriptProgram(values, values.script);
   }

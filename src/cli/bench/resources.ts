@@ -54,7 +54,9 @@ export async function readUsage(target: Target): Promise<Usage> {
   // Either each member has a process, or all share one.
   const reported = members.slice(0, pids.length).reduce((sum, each) => sum + (readCpuMicros(each) ?? Number.NaN), 0);
   const clusterMicros = cpuMicros(pids) ?? reported;
-  const cpuTimes = readCpuTimes(target.pids.length > 0 && !Number.isNaN(clusterMicros) ? clusterMicros : undefined);
+  const cpuTimes = await readCpuTimes(
+    target.pids.length > 0 && !Number.isNaN(clusterMicros) ? clusterMicros : undefined,
+  );
   const quota = readCpuQuota();
   return { atMs: performance.now(), cpus: countUsableCpus(quota), quota, cpuTimes, members };
 }
@@ -75,11 +77,13 @@ export function toResources(before: Usage, after: Usage): Resources {
     return known.length === 0 ? undefined : Math.max(...known);
   };
   const [first, last] = [before.cpuTimes, after.cpuTimes];
-  // Without the cluster's CPU time, the cluster would count as another program.
-  const knowsCluster = first.clusterMicros !== undefined && last.clusterMicros !== undefined;
+  // A process of the run whose CPU time is unknown would count as another program.
+  const knowsOwn = [first, last].every(
+    ({ clusterMicros, lacksScripts }) => clusterMicros !== undefined && !lacksScripts,
+  );
   return {
-    ownLoad: knowsCluster ? Math.min(1, calculateOwnMs(first, last) / 1_000 / seconds / after.cpus) : undefined,
-    otherLoad: knowsCluster ? calculateOtherLoad(first, last) : undefined,
+    ownLoad: knowsOwn ? Math.min(1, calculateOwnMs(first, last) / 1_000 / seconds / after.cpus) : undefined,
+    otherLoad: knowsOwn ? calculateOtherLoad(first, last) : undefined,
     machineLoad: calculateMachineLoad(first, last),
     meanFsyncMs: findHighest(of => (1_000 * of(`${FSYNC}_sum`)) / of(`${FSYNC}_count`)),
     longestSyncMs: findHighest(

@@ -1,20 +1,53 @@
-/** Combines what a script's thread and the cluster's metrics have measured in one phase. Pure. */
-import { plural } from '../../base/prose.js';
+/** Combines what a script's process and the cluster's metrics have measured in one phase. Pure. */
 import type { ScriptResult } from '../../load/script/runner.js';
 import type { Metrics } from '../connect/server-metrics.js';
-import type { Usage } from './resources.js';
+import {
+  calculateWork,
+  type Interval,
+  listIncreases,
+  listServerErrors,
+  sumIncreases,
+  type Work,
+} from './script-work.js';
+
+/** The failed calls of one method, or the failed steps with one name. */
+export interface ScriptFailure {
+  readonly kind: 'call' | 'step';
+  readonly name: string;
+  readonly count: number;
+  /** The message of the first one. Of another client's calls, only the status is known. */
+  readonly message: string;
+}
 
 /** The figures of the cluster are undefined without its metrics, and include the requests of other clients. */
-export interface ScriptOutcome extends ScriptResult {
-  /** The requests for keys, watches, leases, locks and elections that the cluster has received. */
-  readonly clusterRequests?: number | undefined;
+export interface ScriptOutcome extends Omit<ScriptResult, 'callFailures'> {
+  /** The calls and steps that have failed, also if the script has caught their errors. */
+  readonly failures: readonly ScriptFailure[];
+  /** True if `failures` do not fail the run. */
+  readonly allowsErrors: boolean;
+  readonly work?: Work | undefined;
   /** The rate of the requests that write, as docs/metrics.md defines them. */
   readonly writesPerSecond?: number | undefined;
   /** The growth of the space that the store uses. */
   readonly growthBytesPerSecond?: number | undefined;
 }
 
-const RECEIVED = /^grpc_server_msg_received_total\{.*grpc_service="[\w.]+\.(KV|Watch|Lease|Lock|Election)"/;
+/** Everything that is known about a measurement of a script. */
+export interface ScriptReadings {
+  readonly warmUp: ScriptResult | undefined;
+  readonly measured: ScriptResult;
+  readonly seconds: number;
+  /** The number of iterations in the measured phase, including the failed ones. */
+  readonly iterations: number;
+  /** The members' metrics before the warm-up. */
+  readonly initial: readonly Metrics[];
+  /** The members' metrics before and after the measured phase. */
+  readonly interval: Interval;
+  /** The size of a response to the run's own polling. */
+  readonly statusBytes: number;
+  readonly allowsErrors: boolean;
+}
+
 const WRITING_METHODS = ['Put', 'DeleteRange', 'Txn'];
 /** etcd has this histogram since 3.7. A transaction that only reads has another type. */
 const REQUESTS = /^etcd_server_request_duration_seconds_count\{/;
@@ -24,51 +57,70 @@ const HANDLED = new RegExp(`^grpc_server_handled_total\\{grpc_code="OK",grpc_met
 const SIZE_IN_USE = /^etcd_mvcc_db_total_size_in_use_in_bytes$/;
 /** A member updates its size once per tick, so a shorter phase may see none of its own growth. */
 const GROWTH_SECONDS_MIN = 1;
-/** Fewer iterations that wait for the cluster do not decide the p99. */
-const WAITING_FRACTION_MIN = 0.01;
 
 /** As in the outcome's errors, those of the warm-up count too. */
-export function toScriptOutcome(
-  result: ScriptResult,
-  warmUp: ScriptResult | undefined,
-  seconds: number,
-  before: Usage,
-  after: Usage,
-): ScriptOutcome {
-  const add = (series: RegExp): number | undefined => {
-    const increases = listIncreases(before, after, series);
-    return increases.length === 0 ? undefined : sum(increases);
-  };
+export function toScriptOutcome(readings: ScriptReadings): ScriptOutcome {
+  const { warmUp, measured, seconds, iterations, interval, statusBytes, allowsErrors } = readings;
+  const { callFailures: _, ...result } = measured;
+  const add = (series: RegExp): number | undefined => sumIncreases(interval, series);
   const writes = add(REQUESTS) === undefined ? add(HANDLED) : (add(WRITES) ?? 0);
-  const growths = seconds < GROWTH_SECONDS_MIN ? [] : listIncreases(before, after, SIZE_IN_USE);
+  const growths = seconds < GROWTH_SECONDS_MIN ? [] : listIncreases(interval, SIZE_IN_USE).map(each => each.increase);
   return {
     ...result,
     firstError: warmUp?.firstError ?? result.firstError,
-    clusterRequests: add(RECEIVED),
+    failures: listFailures(readings),
+    allowsErrors,
+    work: calculateWork(interval, iterations, statusBytes),
     writesPerSecond: writes && writes / seconds,
     growthBytesPerSecond: growths.length === 0 ? undefined : Math.max(...growths) / seconds,
   };
 }
 
-/**
- * Returns why the latency of the successful iterations says nothing about the cluster, or undefined if it does. Only
- * `setup` receives the endpoints, so a script without it has no other client.
- */
-export function explainIdleScript(script: ScriptOutcome, iterations: number, hasSetup: boolean): string | undefined {
-  const needed = iterations * WAITING_FRACTION_MIN;
-  const calls = sum(script.methods.map(({ calls, errors }) => calls + errors));
-  if (script.answered >= needed) return undefined;
-  if (calls >= needed) return 'ends its iterations before the cluster has responded; await each call of `client`';
-  if (hasSetup && (script.clusterRequests ?? 0) - calls >= needed) return undefined;
-  if (hasSetup && script.clusterRequests === undefined) {
-    return "does not call `client`, and the cluster has no /metrics to show another client's requests; use its own ports";
+/** The members' errors show the failed calls of other clients, apart from those that the script's process has explained. */
+function listFailures({ warmUp, measured, initial, interval }: ScriptReadings): ScriptFailure[] {
+  const phases = warmUp === undefined ? [measured] : [warmUp, measured];
+  const calls = phases.flatMap(({ callFailures }) => callFailures);
+  const explained = new Map<string, number>();
+  for (const { method, failed, excused } of calls)
+    explained.set(method, (explained.get(method) ?? 0) + failed + excused);
+  const ofOthers = listServerErrors([initial, interval[1]]).map(({ method, status, count }): ScriptFailure => {
+    const known = Math.min(count, explained.get(method) ?? 0);
+    explained.set(method, (explained.get(method) ?? 0) - known);
+    return { kind: 'call', name: method, count: count - known, message: `the cluster responded with ${status}` };
+  });
+  const ofClient = calls.map(
+    ({ method, failed, firstError = '' }): ScriptFailure => ({
+      kind: 'call',
+      name: method,
+      count: failed,
+      message: firstError,
+    }),
+  );
+  const ofSteps = phases.flatMap(({ steps }) =>
+    steps.map(
+      ({ name, errors, firstError = '' }): ScriptFailure => ({
+        kind: 'step',
+        name,
+        count: errors,
+        message: firstError,
+      }),
+    ),
+  );
+  return mergeFailures([...ofSteps, ...ofClient, ...ofOthers]);
+}
+
+/** Adds up equal failures, and leaves out those with a count of 0. */
+export function mergeFailures(failures: readonly ScriptFailure[]): ScriptFailure[] {
+  const merged = new Map<string, ScriptFailure>();
+  for (const failure of failures.filter(({ count }) => count > 0)) {
+    const key = JSON.stringify([failure.kind, failure.name, failure.message]);
+    merged.set(key, { ...failure, count: failure.count + (merged.get(key)?.count ?? 0) });
   }
-  const requests = calls === 0 ? 'no request' : `only ${plural(calls, 'request')}`;
-  return `made ${requests} in ${plural(iterations, 'iteration')}; await a call of \`client\` in its default export`;
+  return [...merged.values()];
 }
 
 /** Returns the mean latency of the client's calls that may write, or 0 if it has made none. */
-export function calculateWriteLatencyMs({ methods }: ScriptResult): number {
+export function calculateWriteLatencyMs({ methods }: Pick<ScriptResult, 'methods'>): number {
   const writes = methods.filter(({ method }) => WRITING_METHODS.includes(method));
   return sumCallMs(writes) / Math.max(1, sum(writes.map(({ calls }) => calls)));
 }
@@ -76,20 +128,6 @@ export function calculateWriteLatencyMs({ methods }: ScriptResult): number {
 /** Returns the total duration of the successful calls. */
 export function sumCallMs(methods: ScriptResult['methods']): number {
   return sum(methods.map(({ calls, latencyMs }) => calls * (latencyMs?.mean ?? 0)));
-}
-
-/**
- * Returns the increase of the matching series, for each member that has some. etcd creates a series with its first sample,
- * so one that is missing at first counts from 0.
- */
-function listIncreases(before: Usage, after: Usage, series: RegExp): number[] {
-  const select = (metrics: Metrics): number[] =>
-    [...metrics].flatMap(([name, value]) => (series.test(name) ? value : []));
-  return after.members.flatMap((last, at) => {
-    const first = before.members[at]!;
-    if (first.size === 0 || select(last).length === 0) return [];
-    return Math.max(0, sum(select(last)) - sum(select(first)));
-  });
 }
 
 function sum(values: readonly number[]): number {

@@ -2,27 +2,22 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadProgress, Phase } from '../../load/driver.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
-import { realClock } from '../../runtime/real-clock.js';
-import { withTimeout } from '../../runtime/retry.js';
+import type { Metrics } from '../connect/server-metrics.js';
 import { reportWait } from '../terminal/waiting.js';
-import { ScriptThread, scriptError } from './script-thread.js';
+import { STUCK_MS, STUCK_TEXT, scriptError } from './script-process.js';
+import { countRequests } from './script-work.js';
 import type { Target } from './target.js';
 import type { Workload } from './workloads.js';
 
-/** A script that has made no progress for this long is stuck. */
-const STUCK_MS = 30_000;
 const POLL_INTERVAL_MS = 200;
 /** The prefix on a cluster that the run has started. It is as long as on a user's cluster. */
 const OWN_PREFIX = `${KEY_PREFIX}0000/`;
 
 /** Loads the script and runs its `setup`. The target ends the script when it closes. Rejects with StartError. */
 export async function startScript(path: string, target: Target): Promise<void> {
-  const script = new ScriptThread(path, target.signal);
+  const script = await target.spawnScript(path);
   const prefix = target.prefix === KEY_PREFIX ? OWN_PREFIX : target.prefix;
-  const stuck = `within ${STUCK_MS / 1_000} s`;
-  target.script = script;
-  const notLoaded = () => scriptError(`${path} did not load ${stuck}; move its work into setup() and the iteration`);
-  await withTimeout(realClock, () => script.load(), STUCK_MS, notLoaded);
+  await script.load();
   const sizeBytes = await target.readSizeBytes();
   const setUp = script.call(runner => runner.setUp(target.connection, prefix));
   let keys = 0;
@@ -30,7 +25,9 @@ export async function startScript(path: string, target: Target): Promise<void> {
     const before = keys;
     keys = await target.countKeys(prefix).catch(() => before);
     if (keys > before) return;
-    script.fail(`setup() of ${path} neither ended nor added a key ${stuck}; start its workers without awaiting them`);
+    script.fail(
+      `setup() of ${path} neither ended nor added a key within ${STUCK_TEXT}; start its workers without awaiting them`,
+    );
   });
   target.space.use(Math.max(0, (await target.readSizeBytes()) - sizeBytes));
 }
@@ -38,24 +35,34 @@ export async function startScript(path: string, target: Target): Promise<void> {
 /** Returns the workload of the script that {@link startScript} has prepared. */
 export function openScriptWorkload(target: Target, clients: number): Workload {
   const script = target.script!;
-  const blocked = () => scriptError(`${script.path} has blocked its thread for ${STUCK_MS / 1_000} s; look for a loop`);
   const run: Workload['run'] = async ({ watch, seconds, requests, rate }: Phase) => {
     const maxBytes = target.space.allowBytes(requests !== undefined || rate !== undefined);
     const sizeBytes = await target.readSizeBytes();
     let progress: LoadProgress | undefined;
     watch?.(() => progress);
-    // Each thread has its own origin of time.
+    // Each process has its own origin of time.
     const fromMs = performance.now();
     const phase = script.call(runner => runner.run({ seconds, requests, rate, clients, maxBytes }));
     const result = await repeatDuring(phase, POLL_INTERVAL_MS, async () => {
-      progress = await withTimeout(realClock, () => script.call(runner => runner.readProgress()), STUCK_MS, blocked);
-      // The thread knows only the writes of its own client.
+      progress = await script.query(runner => runner.readProgress());
+      // The script's process knows only the writes of its own client.
       if ((await target.readSizeBytes()) - sizeBytes >= maxBytes) await script.call(runner => runner.stop());
     });
     target.space.use(Math.max(0, (await target.readSizeBytes()) - sizeBytes));
     return { ...result, fromMs };
   };
   return { clients, connections: 1, setupErrors: [], run, close() {} };
+}
+
+/** Rejects with StartError if the cluster has got no request since the script was started. `metrics` are the current ones. */
+export async function requireRequest(target: Target, metrics: readonly Metrics[]): Promise<void> {
+  const script = target.script!;
+  if (countRequests([target.metricsBeforeScript, metrics]) !== 0) return;
+  if (await script.query(runner => runner.hasCalled())) return;
+  throw scriptError(
+    `${script.path} has made no request to the cluster at ${target.endpoints.join(', ')}; ` +
+      'call `client`, pass the `endpoints` of setup() to your service, or name its cluster with --endpoints',
+  );
 }
 
 /** Calls `check` at intervals until `work` settles. Settles as `work` does, or rejects as `check` does. */

@@ -5,15 +5,20 @@
  * also after Ctrl-C. It compacts only on request, because that discards the history of the user's keys too.
  */
 import { randomInt } from 'node:crypto';
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient, MemberStatus } from '../../client/client.js';
+import { nodeNetwork } from '../../client/grpc/network.js';
+import { RemoteChannel } from '../../client/remote/channel.js';
 import { Login } from '../../client/remote/login.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type Route, type TokenSource } from '../../load/route.js';
 import { isInMemory } from '../../runtime/file-systems.js';
 import { GrpcCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
 import { QUOTA_BYTES_DEFAULT } from '../../wire/quota.js';
+import { decode } from '../../wire/schema.js';
 import { connectInternally, connectTo, type Server, selectMember } from '../connect/server.js';
 import { assessFsync, type Fsync, hasDataInMemory, type Metrics, readMetrics } from '../connect/server-metrics.js';
 import { reclaimSpace } from '../reclaim/reclaim.js';
@@ -22,7 +27,7 @@ import { escapeLine } from '../terminal/escape.js';
 import { megabytes } from '../terminal/printer.js';
 import { RunLeases } from './leases.js';
 import { type MemberHistory, type MonitoredMember, monitorMembers } from './monitor.js';
-import type { ScriptThread } from './script-thread.js';
+import { ScriptProcess } from './script-process.js';
 import { addScheme } from './side-names.js';
 import type { Side, UserSide } from './sides.js';
 import { SpaceBudget } from './space.js';
@@ -36,7 +41,7 @@ export interface TargetOptions extends StartOptions {
   readonly monitors?: boolean;
   /** Aborted when the user interrupts the run. */
   readonly signal?: AbortSignal;
-  /** Contains each target from the choice of its prefix until its keys are deleted. */
+  /** Contains each target from the choice of its prefix or the start of its script until it is closed. */
   readonly pendingCleanups?: Set<Target>;
   /** Receives remarks for the report. */
   readonly note?: (text: string) => void;
@@ -88,8 +93,11 @@ export class Target {
   /** The shape of the key space that was last written completely. Each shape overwrites the keys of the others. */
   filled: string | undefined;
   readonly leases: RunLeases;
-  /** The thread of `--script`, once it has started. */
-  script: ScriptThread | undefined;
+  /** The process of `--script`, once it has started. */
+  script: ScriptProcess | undefined;
+  metricsBeforeScript: readonly Metrics[] = [];
+  /** The size of the last response that {@link readSizeBytes} has received. */
+  statusBytes = 0;
   /** The states of the members so far. Empty unless they are polled. */
   history: readonly MemberHistory[] = [];
   readonly #side: UserSide | StartedCluster;
@@ -97,8 +105,8 @@ export class Target {
   readonly #tokens: TokenSource | undefined;
   /** A client of all endpoints. */
   readonly #client: EtcdClient;
-  /** A client whose polling rules and traces do not see. */
-  readonly #internalClient: EtcdClient;
+  /** A channel whose polling rules and traces do not see. */
+  readonly #internalChannel: RemoteChannel;
   #server: Server;
   #members: number | undefined;
   #sizeBytes = 0;
@@ -119,7 +127,7 @@ export class Target {
       this.#server = { endpoints: side.endpoints, ...(side.tls && { tls: side.tls }) };
     }
     this.#client = connectTo(this.#server);
-    this.#internalClient = connectInternally(this.#server);
+    this.#internalChannel = new RemoteChannel(this.#server, { ...nodeNetwork, isInternal: true });
     this.leases = new RunLeases(this.#client, this.signal);
     this.#tokens = createTokenSource(this.#server, this.#client);
   }
@@ -189,9 +197,21 @@ export class Target {
 
   /** Returns the size of the first member's store. If that does not respond in time, returns the last known size. */
   async readSizeBytes(): Promise<number> {
-    const status = await this.#internalClient.status({ timeoutMs: SCRAPE_TIMEOUT_MS }).catch(() => undefined);
-    this.#sizeBytes = status?.dbSizeBytes ?? this.#sizeBytes;
+    const options = { timeoutMs: SCRAPE_TIMEOUT_MS };
+    const response = await this.#internalChannel.unary(Method.Status, EMPTY_BYTES, options).catch(() => undefined);
+    if (response === undefined) return this.#sizeBytes;
+    this.statusBytes = response.length;
+    this.#sizeBytes = Number(decode('etcdserverpb.StatusResponse', response).dbSize);
     return this.#sizeBytes;
+  }
+
+  /** Starts the process of a script, which {@link close} ends. */
+  async spawnScript(path: string): Promise<ScriptProcess> {
+    this.metricsBeforeScript = await this.scrape();
+    this.signal.throwIfAborted();
+    this.#options.pendingCleanups?.add(this);
+    this.script = new ScriptProcess(path, this.signal);
+    return this.script;
   }
 
   async countKeys(prefix: string): Promise<number> {
@@ -221,11 +241,12 @@ export class Target {
   /** Stops a cluster that was started for the run, or removes the run's keys and leases. */
   async close(): Promise<void> {
     this.#monitoring.abort();
-    this.leases.adopt((await this.script?.close()) ?? []);
+    await this.script?.end();
+    this.leases.adopt(this.script?.leaseIds ?? []);
     if (this.prefix !== KEY_PREFIX) await this.#cleanUp();
     this.#options.pendingCleanups?.delete(this);
     this.#client.close();
-    this.#internalClient.close();
+    this.#internalChannel.close();
     if (!('server' in this.#side)) await this.#side.close();
   }
 
@@ -337,7 +358,12 @@ export async function withTargets<Result>(
       targets.push(target);
       await target.prepare();
     }
-    return await use(targets);
+    const result = await use(targets);
+    for (const { script } of targets) {
+      const error = await script?.end();
+      if (error !== undefined) throw error;
+    }
+    return result;
   } finally {
     for (const target of targets) await target.close();
     options.signal?.throwIfAborted();

@@ -6,6 +6,7 @@
  */
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { closeSync, openSync, writeFileSync } from 'node:fs';
+import type { Readable } from 'node:stream';
 import { loadBuiltIn } from '../../runtime/built-in.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { platform } from '../../runtime/platform.js';
@@ -24,6 +25,8 @@ export interface RunOptions {
   readonly logFile?: string;
   /** Receives each line of the program's output. */
   readonly onLine?: ((line: string) => void) | undefined;
+  /** Receives the program's standard output and standard error, which are then not read as lines. */
+  readonly readOutput?: (output: Readable) => void;
   /** @default 'SIGTERM' */
   readonly stopSignal?: StopSignal;
   /** Stops the program after this time. */
@@ -86,8 +89,8 @@ export class Subprocess {
     this.#unwatch = pid === undefined ? undefined : watch({ target: this.#isGroup ? -pid : pid, stopSignal });
     child.stdin?.on('error', () => {}).end(prefix ? `\n${input}` : input);
     if (onLine !== undefined) this.#lineListeners.add(onLine);
-    if (logFile === undefined) this.#readLines();
-    else child.unref();
+    if (logFile !== undefined) child.unref();
+    for (const output of [child.stdout, child.stderr]) if (output) (options.readOutput ?? this.#readLines)(output);
     const timer = timeoutMs === undefined ? undefined : realClock.setTimeout(() => void this.stop(), timeoutMs);
     this.exited = new Promise<Omit<Exit, 'lastLines'>>(resolve => {
       child.on('error', error => resolve({ code: undefined, description: `could not be run: ${error.message}` }));
@@ -156,16 +159,13 @@ export class Subprocess {
     return (await poll(realClock, hasEnded, { delayMs, timeoutMs: STOP_TIMEOUT_MS })) === true;
   }
 
-  #readLines(): void {
+  readonly #readLines = (input: Readable): void => {
     const { createInterface } = loadBuiltIn<typeof import('node:readline')>('node:readline');
-    for (const input of [this.#child.stdout, this.#child.stderr]) {
-      if (!input) continue;
-      createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }).on('line', line => {
-        if (line.trim() !== '' && this.#lastLines.push(line) > LAST_LINES_MAX) this.#lastLines.shift();
-        for (const listener of this.#lineListeners) listener(line);
-      });
-    }
-  }
+    createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }).on('line', line => {
+      if (line.trim() !== '' && this.#lastLines.push(line) > LAST_LINES_MAX) this.#lastLines.shift();
+      for (const listener of this.#lineListeners) listener(line);
+    });
+  };
 }
 
 function spawnWithOutput([program, ...args]: Command, options: RunOptions, detached: boolean) {

@@ -19,16 +19,21 @@ interface Iteration {
   readonly startMs: number;
   /** The channel's count of responses at the start. */
   readonly responses: number;
+  /** Whether it has made a call of `client` before its first `await`. */
+  hasCalled: boolean;
 }
 
 /** The longest time for which iterations start without a turn of the event loop. */
 const PUMP_MS_MAX = 50;
+/** Bounds the memory of a script that does not await its calls. */
+const PENDING_CALLS_MAX = 200_000;
+const TOO_MANY_CALLS = `more than ${plural(PENDING_CALLS_MAX, 'call')} of \`client\` are pending; await each call, or lower --clients`;
 const TIMEOUT_MESSAGE = `did not end within ${RESPONSE_TIMEOUT_MS / 1_000} s`;
 
 export class Iterations implements Load {
   readonly connections = 1;
-  /** The number of successful iterations during which the client has received a response. */
-  answered = 0;
+  /** The number of successful iterations that have made a call of `client`, and ended before any response. */
+  unawaited = 0;
   /** The total duration of the successful iterations, without the time for which they were overdue. */
   totalMs = 0;
   /** The first value that an iteration has thrown. */
@@ -72,7 +77,9 @@ export class Iterations implements Load {
       dueMs: this.#driver.start(startMs),
       startMs,
       responses: this.#channel.responses,
+      hasCalled: false,
     };
+    const { pendingCalls } = this.#channel;
     this.#running.set(iteration.id, iteration);
     this.#iterate().then(
       () => this.#end(iteration, GrpcCode.Ok, ''),
@@ -81,6 +88,8 @@ export class Iterations implements Load {
         this.#end(iteration, thrown instanceof EtcdError ? thrown.code : GrpcCode.Unknown, formatThrown(thrown));
       },
     );
+    iteration.hasCalled = this.#channel.pendingCalls > pendingCalls;
+    if (pendingCalls > PENDING_CALLS_MAX) this.#driver.abort(new Error(TOO_MANY_CALLS));
   }
 
   #end(iteration: Iteration, status: number, message: string): void {
@@ -90,7 +99,7 @@ export class Iterations implements Load {
     this.#hasEnded = true;
     if (status === GrpcCode.Ok) {
       this.totalMs += nowMs - iteration.startMs;
-      if (isAnswered) this.answered++;
+      if (iteration.hasCalled && !isAnswered) this.unawaited++;
     }
     this.#driver.end(iteration.dueMs, status, message, nowMs);
     if (this.#driver.available(nowMs) === 0) return;

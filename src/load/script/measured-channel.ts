@@ -1,11 +1,16 @@
 /** The channel of a script's client. It times the calls, and knows what they have written and which leases they hold. */
 import { ProtoReader } from '../../base/proto.js';
 import type { ClientStream, EtcdError, StreamListener, StreamOptions } from '../../client/channel.js';
+import { ClosedError, isTimeout } from '../../client/errors.js';
+import { mayLackRangeStream } from '../../client/kv/range-chunks.js';
 import { RemoteChannel } from '../../client/remote/channel.js';
 import type { RequestOptions } from '../../client/retry/attempts.js';
+import { isTransient } from '../../client/retry/failure.js';
 import { Method, MethodKind, methodByNumber } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
+import { FailureLog } from './call-failures.js';
 import { CallRecorder } from './call-recorder.js';
+import { formatThrown } from './errors.js';
 
 /** The tag of `TxnResponse.succeeded`. */
 const SUCCEEDED_TAG = 0x10;
@@ -13,6 +18,7 @@ const SUCCEEDED_TAG = 0x10;
 export class MeasuredChannel extends RemoteChannel {
   /** Each phase replaces it. A call counts in the phase in which it ends. */
   recorder = new CallRecorder();
+  readonly failures = new FailureLog();
   /** The number of unary calls in flight. */
   pendingCalls = 0;
   /** The number of responses and errors so far. */
@@ -38,7 +44,8 @@ export class MeasuredChannel extends RemoteChannel {
       },
       error => {
         this.pendingCalls--;
-        this.#fail(method);
+        const isCanceled = options?.signal?.aborted === true && error === options.signal.reason && !isTimeout(error);
+        this.#endWithError(method, error, isCanceled);
         throw error;
       },
     );
@@ -53,7 +60,8 @@ export class MeasuredChannel extends RemoteChannel {
       listener.message(bytes);
     };
     const end = (error: EtcdError | undefined): void => {
-      if (error !== undefined) this.#fail(method);
+      // The client resumes a stream after a transient error, and uses Range on a server without RangeStream.
+      if (error !== undefined) this.#endWithError(method, error, isTransient(error) || mayLackRangeStream(error));
       else if (!isBidirectional) this.#succeed(method, startMs);
       listener.end(error);
     };
@@ -67,9 +75,12 @@ export class MeasuredChannel extends RemoteChannel {
     counts.latencies.record(performance.now() - startMs);
   }
 
-  #fail(method: Method): void {
+  #endWithError(method: Method, error: unknown, isExcused: boolean): void {
+    const { name } = methodByNumber(method)!;
     this.responses++;
+    if (isExcused || error instanceof ClosedError) return this.failures.excuse(name);
     this.recorder.countsOf(method).errors++;
+    this.failures.fail(name, formatThrown(error));
   }
 }
 

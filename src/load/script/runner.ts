@@ -1,13 +1,14 @@
 /**
- * Runs a user's script against one cluster. It has a thread of its own, so the script's module state belongs to one
- * cluster, its load on the thread can be measured, and the run survives its endless loop or `process.exit()`.
+ * Runs a user's script against one cluster. It has a process of its own, so the script's module state belongs to one
+ * cluster, its load on the thread can be measured, nothing that it prints reaches the command's standard output, and the
+ * run survives its endless loop or `process.exit()`.
  *
- *     load -> setUp -> run, for each phase -> end
+ *     load -> setUp -> run, for each phase -> tearDown -> close
  *
  * A method rejects with an Error whose message is one line for the user.
  */
-import { pathToFileURL } from 'node:url';
-import type { BenchIteration, BenchSetup } from '../../client/bench-script.js';
+import { subscribe } from 'node:diagnostics_channel';
+import type { BenchStep } from '../../client/bench-script.js';
 import { EtcdClient } from '../../client/client.js';
 import type { ConnectOptions } from '../../client/connect-options.js';
 import { createDeferred } from '../../runtime/deferred.js';
@@ -17,18 +18,24 @@ import { allowManyListeners } from '../../runtime/signals.js';
 import { Driver, type LoadProgress } from '../driver.js';
 import type { Extent } from '../schedule.js';
 import { estimatePutBytes } from '../store-size.js';
+import type { CallFailures } from './call-failures.js';
 import { CallRecorder, type MethodResult } from './call-recorder.js';
-import { describeThrown } from './errors.js';
+import { describeThrown, isCancellation } from './errors.js';
+import { importScript, type Script } from './import-script.js';
 import { Iterations } from './iterations.js';
 import { MeasuredChannel } from './measured-channel.js';
+import { type StepResult, Steps } from './steps.js';
 
 /** What a phase of a script has measured, besides the iterations. */
 export interface ScriptResult {
   readonly methods: readonly MethodResult[];
+  readonly steps: readonly StepResult[];
+  /** The errors of calls since the previous phase, or since `setup`. */
+  readonly callFailures: readonly CallFailures[];
   /** The number of iterations on this cluster before the phase. */
   readonly earlierIterations: number;
-  /** The number of successful iterations during which the client has received a response. */
-  readonly answered: number;
+  /** The number of successful iterations that have made a call of `client`, and ended before any response. */
+  readonly unawaited: number;
   /** The mean duration of a successful iteration, without the time for which it was overdue. */
   readonly meanDurationMs: number;
   /** The first error that an iteration has thrown, with its file and line. */
@@ -41,65 +48,62 @@ export interface ScriptPhase extends Extent {
   readonly maxBytes: number;
 }
 
-interface Script {
-  readonly default: BenchIteration<unknown>;
-  readonly setup?: BenchSetup<unknown>;
-}
-
 /** The time in which the script's last calls may end, so that no write follows the deletion of its keys. */
 const DRAIN = { delayMs: 10, timeoutMs: 2_000 } as const;
 
 export class ScriptRunner {
-  readonly #path: string;
   readonly #ending = new AbortController();
-  readonly #uncaught = createDeferred<string>();
+  readonly #failure = createDeferred<string>();
+  /** The script's path as the user wrote it. */
+  #path = '';
   #script!: Script;
   #channel: MeasuredChannel | undefined;
   #client!: EtcdClient;
+  #isSetUp = false;
   #data: unknown;
   #iterations = 0;
   #driver: Driver | undefined;
   #isStopped = false;
 
-  /** `path` is the script's path as the user wrote it. */
-  constructor(path: string) {
-    this.#path = path;
+  constructor() {
     allowManyListeners(this.#ending.signal);
-    // The thread must live on to report its leases. Workers that reject with the signal's reason also end here.
-    process.on('uncaughtException', error => this.#uncaught.resolve(describeThrown(error, path)));
-  }
-
-  /** Resolves with the first error that the script has left unhandled. */
-  waitForUncaught(): Promise<string> {
-    return this.#uncaught.promise;
-  }
-
-  /** Imports the script, and resolves with whether it has a `setup`. */
-  async load(): Promise<boolean> {
-    const path = this.#path;
-    this.#script = await import(pathToFileURL(path).href).catch(thrown => {
-      const remedy = thrown?.code === 'ERR_UNKNOWN_FILE_EXTENSION' ? '; compile it to a .mjs file' : '';
-      throw new Error(describeThrown(thrown, path) + remedy);
+    // The process must live on to tear down, and to report its leases.
+    process.on('uncaughtException', (error, origin) => {
+      const thrown = describeThrown(error, this.#path);
+      if (!this.#ending.signal.aborted)
+        this.#failure.resolve(`${thrown} (unhandled, outside of an iteration's promise)`);
+      // The signal makes the script's workers reject. The error of a listener is an exception, also if it is async.
+      else if (origin === 'uncaughtException' && !isCancellation(error)) {
+        this.#failure.resolve(`${thrown} (after the run had aborted \`signal\`)`);
+      }
     });
-    if (typeof this.#script.default !== 'function') {
-      throw new Error(
-        `${path} has no function as its default export; add export default async function ({ client }) {…}`,
-      );
-    }
-    const { setup } = this.#script;
-    if (setup === undefined || typeof setup === 'function') return setup !== undefined;
-    throw new Error(`${path}: the export setup must be a function, got ${typeof setup}`);
+  }
+
+  /** Resolves with the first error that ends the run, but is not the result of another method. */
+  waitForFailure(): Promise<string> {
+    return this.#failure.promise;
+  }
+
+  async load(path: string, hasTsx: boolean): Promise<void> {
+    this.#path = path;
+    this.#script = await importScript(path, hasTsx);
   }
 
   async setUp(access: ConnectOptions & { readonly endpoints: string[] }, prefix: string): Promise<void> {
-    this.#channel = new MeasuredChannel(access);
-    const client = new EtcdClient(this.#channel).namespace(prefix);
+    const channel = new MeasuredChannel(access);
+    const client = new EtcdClient(channel).namespace(prefix);
+    this.#channel = channel;
     this.#client = client;
+    // The service under test may have clients of its own, which publish their retries too.
+    subscribe('kvorum:client:retry', retry => channel.failures.excuse((retry as { method: string }).method));
     try {
       this.#data = await this.#script.setup?.({ ...access, client, prefix, signal: this.#ending.signal });
     } catch (thrown) {
       throw new Error(describeThrown(thrown, this.#path));
     }
+    this.#isSetUp = true;
+    // Errors that `setup` has handled, such as that for a user who exists, do not fail the run.
+    channel.failures.take();
   }
 
   async run({ clients, maxBytes, ...extent }: ScriptPhase) {
@@ -107,7 +111,8 @@ export class ScriptRunner {
     const earlierIterations = this.#iterations;
     const driver = new Driver(clients);
     let leftBytes = maxBytes;
-    const load = new Iterations(driver, channel, () => this.#iterate());
+    const steps = new Steps(error => this.#failure.resolve(describeThrown(error, this.#path)));
+    const load = new Iterations(driver, channel, () => this.#iterate(steps.step));
     this.#isStopped = false;
     channel.recorder = new CallRecorder();
     channel.onWrite = requestBytes => {
@@ -118,8 +123,10 @@ export class ScriptRunner {
     const phase = await driver.run(load, extent).finally(() => load.close());
     const script: ScriptResult = {
       methods: channel.recorder.summarize(),
+      steps: steps.summarize(phase.seconds),
+      callFailures: channel.failures.take(),
       earlierIterations,
-      answered: load.answered,
+      unawaited: load.unawaited,
       meanDurationMs: load.totalMs / Math.max(1, phase.requests),
       firstError: load.firstThrown && describeThrown(load.firstThrown.value, this.#path),
     };
@@ -136,23 +143,48 @@ export class ScriptRunner {
     this.#driver?.stop();
   }
 
-  /** Ends the script's workers and its client. Resolves with the leases that the client has left. */
-  async end(): Promise<bigint[]> {
-    const channel = this.#channel;
-    this.stop();
-    this.#ending.abort();
-    if (channel === undefined) return [];
-    // A worker may react to the signal with a call, such as the release of its lock.
-    await new Promise(setImmediate);
-    await poll(realClock, () => channel.pendingCalls === 0, DRAIN);
-    channel.close();
-    return [...channel.leaseIds];
+  /** Returns the CPU time of this process, or undefined if it has a child process, whose time is unknown here. */
+  readCpuMicros(): number | undefined {
+    const { user, system } = process.cpuUsage();
+    return process.getActiveResourcesInfo().includes('ProcessWrap') ? undefined : user + system;
   }
 
-  #iterate(): Promise<unknown> {
+  /** Returns whether `client` has made a call. */
+  hasCalled(): boolean {
+    return this.#channel!.responses + this.#channel!.pendingCalls > 0;
+  }
+
+  /** Returns whether {@link tearDown} will call the script's `teardown`. */
+  hasTeardown(): boolean {
+    return this.#isSetUp && this.#script.teardown !== undefined;
+  }
+
+  /** Ends the script's workers, and then runs its `teardown`, which may await them. */
+  async tearDown(): Promise<void> {
+    this.stop();
+    this.#ending.abort();
+    try {
+      if (this.#isSetUp) await this.#script.teardown?.({ client: this.#client, data: this.#data });
+    } catch (thrown) {
+      throw new Error(`teardown() has failed: ${describeThrown(thrown, this.#path)}`);
+    }
+  }
+
+  /** Closes the client, and lets the process exit when it is idle. Resolves with the leases that the client has left. */
+  async close(): Promise<bigint[]> {
+    const channel = this.#channel;
+    // A worker may react to the signal with a call, such as the release of its lock.
+    await new Promise(setImmediate);
+    await poll(realClock, () => !channel?.pendingCalls, DRAIN);
+    channel?.close();
+    process.channel?.unref();
+    return [...(channel?.leaseIds ?? [])];
+  }
+
+  #iterate(step: BenchStep): Promise<unknown> {
     const { default: iterate } = this.#script;
     try {
-      return Promise.resolve(iterate({ client: this.#client, iteration: this.#iterations++, data: this.#data }));
+      return Promise.resolve(iterate({ client: this.#client, iteration: this.#iterations++, data: this.#data, step }));
     } catch (thrown) {
       return Promise.reject(thrown);
     }

@@ -179,10 +179,11 @@ export class Mvcc {
     return this.#changes - firstSub;
   }
 
-  /** Counts a range, standalone or within a transaction. */
-  countRange(): void {
+  /** Counts a range, standalone or within a transaction, and the keys in it. */
+  countRange(keys: number): void {
     this.#operations += 1;
     this.#cells.add(Scalar.ranges);
+    this.#cells.add(Scalar.keysRead, keys);
   }
 
   /** Counts a transaction whose comparison has failed. Only the member that responds to it calls this. */

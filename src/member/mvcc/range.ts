@@ -84,7 +84,6 @@ export class RangeBody {
 
   /** `newest` is the revision that a request without one reads. */
   constructor(mvcc: Mvcc, request: RangeRequest, newest = mvcc.readRevision) {
-    mvcc.countRange();
     const { key, limit, countOnly } = request;
     const to = rangeEndOf(request.rangeEnd);
     const atMain = request.revision > 0 ? request.revision : newest;
@@ -95,12 +94,13 @@ export class RangeBody {
     if (countOnly || isArranged(request)) {
       this.#count = mvcc.index.count(key, to, atMain);
       if (!countOnly) this.#search = { order: new RangeOrder(request), from: key, left: candidatesMax || this.#count };
-      return;
+    } else {
+      this.#selection = mvcc.index.select(key, to, atMain, candidatesMax);
+      const found = this.#selection.slots.length;
+      this.#more = limit > 0 && found > limit;
+      this.#count = this.#more ? mvcc.index.count(key, to, atMain) : found;
     }
-    this.#selection = mvcc.index.select(key, to, atMain, candidatesMax);
-    const found = this.#selection.slots.length;
-    this.#more = limit > 0 && found > limit;
-    this.#count = this.#more ? mvcc.index.count(key, to, atMain) : found;
+    mvcc.countRange(this.#count);
   }
 
   get isLost(): boolean {

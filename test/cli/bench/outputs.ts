@@ -95,8 +95,7 @@ export function render(
     warmUps: names.map(() => []),
     ...(program.mode === 'compare' && { groups: [group] }),
   };
-  const baseline =
-    earlier && 'plan' in program ? matchBaseline(program, earlier, 'old.json', values.tolerance) : undefined;
+  const baseline = earlier && 'plan' in program ? matchBaseline(program, earlier, 'old.json', values) : undefined;
   const report = createReport(program, results, { ...MACHINE, cpus, otherLoad }, [], baseline);
   const summary = summarize(program, report);
   // The embedded font can contain any word.

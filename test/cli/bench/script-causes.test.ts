@@ -3,8 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findCauses, findLimit } from '../../../src/cli/bench/causes.js';
 import type { Outcome } from '../../../src/cli/bench/measure.js';
-import type { Usage } from '../../../src/cli/bench/resources.js';
-import { explainIdleScript, type ScriptOutcome, toScriptOutcome } from '../../../src/cli/bench/script-outcome.js';
+import type { ScriptOutcome } from '../../../src/cli/bench/script-outcome.js';
 import type { MethodResult } from '../../../src/load/script/call-recorder.js';
 import { OUTCOME, render } from './outputs.js';
 
@@ -20,13 +19,17 @@ function call(method: string, times: number, ms: number, failedTimes = 0): Metho
 const SCRIPT: ScriptOutcome = {
   methods: [call('Put', 1, 200)],
   earlierIterations: 200_000,
-  answered: ITERATIONS,
+  steps: [],
+  failures: [],
+  allowsErrors: false,
+  unawaited: 0,
   meanDurationMs: 200,
 };
 const SLOW: Outcome = { ...OUTCOME, latencyMs: { ...OUTCOME.latencyMs, mean: 200, p99: 200 }, script: SCRIPT };
 const SATURATED = { generator: { utilization: 0.95, lagMs: 1 } };
 const BUSY_SERVER = { resources: { ownLoad: 0.6, mainThread: 0.95 } };
 const ERRORS = [{ status: 2, message: 'thrown', count: 200 }];
+const FAILURES = [{ kind: 'call', name: 'Put', count: 3, message: 'refused' }] as const;
 
 const CASES: readonly (readonly [string, Partial<ScriptOutcome>, Partial<Outcome>, cause: string, limit: string])[] = [
   ['a saturated server', {}, BUSY_SERVER, 'thread', 'thread'],
@@ -40,6 +43,8 @@ const CASES: readonly (readonly [string, Partial<ScriptOutcome>, Partial<Outcome
   ['retries with pauses', { methods: [call('Txn', 3, 5, 2)], earlierIterations: 0 }, {}, 'contention', 'contention'],
   ['one slow method', { methods: [call('Put', 1, 10), call('Range', 1, 190)] }, {}, 'method', 'unknown'],
   ['two slow methods', { methods: [call('Put', 1, 60), call('Range', 1, 140)] }, {}, 'unknown', 'unknown'],
+  ['failed calls', { failures: FAILURES }, { latencyMs: OUTCOME.latencyMs }, 'errors', 'errors'],
+  ['allowed errors', { failures: FAILURES, allowsErrors: true }, BUSY_SERVER, 'thread', 'thread'],
   ['a short warm-up', { earlierIterations: 10_000 }, {}, 'warm-up', 'unknown'],
   [
     'a rate that only its errors have lowered',
@@ -57,45 +62,6 @@ for (const [condition, script, change, cause, limit] of CASES) {
     assert.deepEqual([causes.map(({ kind }) => kind).join(' '), findLimit(offered, true).kind], [cause, limit]);
   });
 }
-
-for (const [condition, script, hasSetup, isMeasured] of [
-  ['awaits its calls', {}, false, true],
-  ['makes no call', { methods: [], answered: 0 }, false, false],
-  ['does not await its calls', { answered: 0 }, true, false],
-  ['uses another client', { methods: [], answered: 0, clusterRequests: ITERATIONS }, true, true],
-  ['has no setup, beside another client', { methods: [], answered: 0, clusterRequests: ITERATIONS }, false, false],
-  ['has a setup, and makes no request', { methods: [], answered: 0, clusterRequests: 0 }, true, false],
-  ['may use another client, without metrics', { methods: [], answered: 0 }, true, false],
-] as const) {
-  test(`a script that ${condition} is ${isMeasured ? 'measured' : 'rejected'}`, () => {
-    assert.equal(explainIdleScript({ ...SCRIPT, ...script }, ITERATIONS, hasSetup) === undefined, isMeasured);
-  });
-}
-
-const usage = (...members: Record<string, number>[]) =>
-  ({ members: members.map(each => new Map(Object.entries(each))) }) as unknown as Usage;
-
-test('the writes of a script are the requests that write, also in a series that has just appeared', () => {
-  const series = (type: string, success = true) =>
-    `etcd_server_request_duration_seconds_count{success="${success}",type="${type}"}`;
-  const before = usage({ [series('Put')]: 10 }, { up: 1 }, {});
-  const after = usage(
-    { [series('Put')]: 14, [series('ReadonlyTxn')]: 100, [series('Put', false)]: 100 },
-    { [series('Txn')]: 6, [series('LeaseGrant')]: 100 },
-    { [series('Put')]: 1_000 },
-  );
-  assert.equal(toScriptOutcome(SCRIPT, undefined, 2, before, after).writesPerSecond, 5);
-  const olderEtcd = usage({ 'grpc_server_handled_total{grpc_code="OK",grpc_method="Put",grpc_type="unary"}': 8 });
-  assert.equal(toScriptOutcome(SCRIPT, undefined, 2, usage({ up: 1 }), olderEtcd).writesPerSecond, 4);
-  assert.equal(toScriptOutcome(SCRIPT, undefined, 2, usage({ up: 1 }), usage({ up: 1 })).writesPerSecond, undefined);
-});
-
-test("the store's growth is unknown in a phase that is too short to measure it", () => {
-  const usageAt = (bytes: number) => usage({ etcd_mvcc_db_total_size_in_use_in_bytes: bytes });
-  const measure = (seconds: number, bytes: number) =>
-    toScriptOutcome(SCRIPT, undefined, seconds, usageAt(4096), usageAt(bytes)).growthBytesPerSecond;
-  assert.deepEqual([measure(0.9, 4096), measure(1, 4096), measure(2, 8192)], [undefined, 0, 2048]);
-});
 
 test('every output of a script has its methods, its growth, and its first error as text', () => {
   const script = {
@@ -118,6 +84,36 @@ test('every output of a script has its methods, its growth, and its first error 
       for (const part of [/iterations\/s/, /\+21 MB\/s, full in 100 s/, /jobs\.mjs:7: Error: \S+\\x1b\[2J/])
         assert.match(output, part);
       assert.doesNotMatch(output, /writes\/s|256-byte|status 2/);
+    }
+  }
+});
+
+test('every output of a script has its steps, its work and its failures as text, and compares the steps of two sides', () => {
+  const { latencyMs } = OUTCOME;
+  const script: ScriptOutcome = {
+    ...SCRIPT,
+    steps: [{ name: '<a>\x1b', calls: 1_000, perSecond: 5_000, errors: 2, latencyMs }],
+    failures: [{ kind: 'step', name: '<a>\x1b', count: 2, message: '<b>' }],
+    work: { requests: 2.5, methods: { Range: 2, Txn: 0.5 }, keysRead: 40, bytes: 1_234 },
+  };
+  for (const flags of [
+    ['--rate', '10000'],
+    ['--clients', '1'],
+  ]) {
+    const { text, html, code } = render(['--script', import.meta.filename, '--vs', 'etcd', ...flags], () => ({
+      script,
+    }));
+    assert.equal(code, 1);
+    assert.match(text, /^ {2}<a>\\x1b +5,000 +1\.25 ms +12\.5 ms +250 ms +2$/m);
+    for (const output of [text, html]) {
+      const parts = [
+        /x1b: p99/,
+        /2\.50 per iteration at the server: 2\.00 Range, 0\.500 Txn/,
+        /40\.0 keys read/,
+        /step \S+x1b: /,
+      ];
+      for (const part of parts) assert.match(output, part);
+      assert.ok(!output.includes('\x1b'));
     }
   }
 });

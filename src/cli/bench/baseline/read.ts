@@ -89,8 +89,24 @@ function isCell(cell: unknown): boolean {
 }
 
 function isOutcome(outcome: unknown): boolean {
-  if (!isObject(outcome) || !isObject(outcome.latencyMs)) return false;
-  return [outcome.perSecond, outcome.latencyMs.p50, outcome.latencyMs.p99].every(isAmount);
+  return isObject(outcome) && isTimed(outcome) && (outcome.script === undefined || isScript(outcome.script));
+}
+
+function isTimed({ perSecond, latencyMs }: Record<string, unknown>): boolean {
+  return isObject(latencyMs) && [perSecond, latencyMs.p50, latencyMs.p99].every(isAmount);
+}
+
+/** A report of 0.8.0 has neither steps nor work. */
+function isScript(script: unknown): boolean {
+  if (!isObject(script)) return false;
+  const { steps = [], work } = script;
+  const isStep = (step: unknown): boolean => isObject(step) && (step.latencyMs === undefined || isTimed(step));
+  return Array.isArray(steps) && steps.every(isStep) && (work === undefined || isWork(work));
+}
+
+function isWork(work: unknown): boolean {
+  if (!isObject(work) || !isObject(work.methods)) return false;
+  return [work.bytes, work.keysRead ?? 0, ...Object.values(work.methods)].every(isAmount);
 }
 
 function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {

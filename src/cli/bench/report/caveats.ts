@@ -33,6 +33,10 @@ export function listCaveats(report: Report): string[] {
       ({ unsent }) => unsent > 0,
       'The run ended behind its schedule; latencies include the wait of the unsent requests until then',
     ),
+    ...describeAffected(
+      ({ script }) => (script?.unawaited ?? 0) > 0,
+      'Iterations ended before their call of `client`, so their latency leaves it out; await each call',
+    ),
     ...describeAffected(({ isCutShort }) => isCutShort, 'Stopped early, to stay below the storage quota'),
   ];
 }

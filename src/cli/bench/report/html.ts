@@ -42,9 +42,7 @@ export function formatHtml(report: Report, summary: Summary): string {
     ...verdicts.map(formatVerdict),
     baseline === undefined ? '' : formatBaseline(baseline),
     section('Results', [...tables.map(formatTable), ...captions.map(text => `<p>${escapeHtml(text)}</p>`)]),
-    ...scripts.map(({ title, methods, facts }) =>
-      section(title, [...(methods.rows.length === 0 ? [] : [formatTable(methods)]), ...formatFacts(facts)]),
-    ),
+    ...scripts.map(({ title, tables, facts }) => section(title, [...tables.map(formatTable), ...formatFacts(facts)])),
     section(STAGES_TITLE, stages.rows.length === 0 ? [] : [formatTable(stages)]),
     section(LIMITS_TITLE, formatFacts(limits)),
     main,
@@ -82,9 +80,9 @@ function formatVerdict({ verdict: { isReached, offered, maximum }, headline, fac
   ].join('\n');
 }
 
-function formatBaseline({ headline, isWithinTolerance, facts, table }: BaselineSummary): string {
+function formatBaseline({ headline, isWithinTolerance, facts, tables }: BaselineSummary): string {
   const style = isWithinTolerance === undefined ? '' : ` class="verdict ${isWithinTolerance ? 'reached' : 'missed'}"`;
-  const content = [...formatFacts(facts), formatTable(table)].join('\n');
+  const content = [...formatFacts(facts), ...tables.map(formatTable)].join('\n');
   return `<section${style} tabindex="0"><h2>${escapeHtml(headline)}</h2>\n${content}</section>`;
 }
 

@@ -1,13 +1,13 @@
 /** The JSON report, from which every other output is derived. */
 import { KVORUM_VERSION } from '../../../base/version.js';
-import { type Baseline, type BaselineResult, compareWithBaseline } from '../baseline/compare.js';
+import { type Baseline, type BaselineResult, compareWithBaseline, failsBaseline } from '../baseline/compare.js';
 import { describeBusyMachine } from '../busy.js';
 import type { GroupResult } from '../compare/run.js';
 import { combinePairs, ratioOf } from '../figures.js';
 import type { RunPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
 import type { Outcome } from '../measure.js';
-import { countErrors, type Goal, type Spread, spreadOf } from '../method.js';
+import { countErrors, describeScriptFailures, type Goal, type Spread, spreadOf } from '../method.js';
 import type { BenchProgram } from '../programs.js';
 import type { Results } from '../runner.js';
 import { listLimits, listVerdicts, type OperationLimit, type Verdict } from './verdicts.js';
@@ -113,17 +113,19 @@ export function describeSide({ clusters }: Results, name: string): string {
 
 /**
  * Returns 1 if the goal was missed or, in the other modes, if a measurement failed, had errors or is incomplete. Also
- * returns 1 if a figure exceeds the tolerance of its baseline.
+ * returns 1 if a figure exceeds the tolerance of its baseline. `--gate work` judges no time, and therefore no goal.
  */
 export function exitCodeOf(report: Report): number {
-  if ('baseline' in report && report.baseline?.figures.some(({ exceedsTolerance }) => exceedsTolerance)) return 1;
-  if ('verdicts' in report && report.verdicts !== undefined) {
+  const baseline = 'baseline' in report ? report.baseline : undefined;
+  if (baseline !== undefined && failsBaseline(baseline)) return 1;
+  if ('verdicts' in report && report.verdicts !== undefined && baseline?.gate !== 'work') {
     const ofFirstSide = report.verdicts.filter((_, at) => at % report.clusters.length === 0);
     return ofFirstSide.every(({ isReached }) => isReached) ? 0 : 1;
   }
   if ('groups' in report && report.groups?.some(({ failures }) => failures.length > 0)) return 1;
   const hasTotal = 'plan' in report && report.plan.total !== undefined;
-  const isBad = (outcome: Outcome): boolean => countErrors(outcome) > 0 || (hasTotal && outcome.isCutShort);
+  const isBad = (outcome: Outcome): boolean =>
+    countErrors(outcome) > 0 || describeScriptFailures(outcome).length > 0 || (hasTotal && outcome.isCutShort);
   return listOutcomes(report).some(isBad) ? 1 : 0;
 }
 

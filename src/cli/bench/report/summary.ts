@@ -18,7 +18,7 @@ import { type BaselineSummary, summarizeBaseline } from './baseline.js';
 import { listCaveats } from './caveats.js';
 import { listConditions } from './conditions.js';
 import { type BenchReport, describeSide, listOutcomes, type Report } from './report.js';
-import { type ScriptSummary, summarizeScripts } from './script.js';
+import { compareSteps, listFailures, type ScriptSummary, summarizeScripts } from './script.js';
 import {
   createComparisonTable,
   createMatrixTables,
@@ -82,7 +82,7 @@ export function summarize(program: BenchProgram, report: Report): Summary {
   const common = {
     mode: program.mode,
     warning: describeBusyMachine(report.machine.otherLoad),
-    scripts: summarizeScripts(shown),
+    scripts: [...compareSteps(report), ...summarizeScripts(shown)],
     stages: createStageTable(shown),
     limits: 'plan' in report ? listLimitFacts(report) : [],
     baseline: 'plan' in report && report.baseline ? summarizeBaseline(report.baseline) : undefined,
@@ -265,6 +265,7 @@ function listErrors(report: Report): Fact[] {
         return [count(calls), prefix + escapeLine(message) + suffix];
       },
     );
-    return first === undefined ? counts : [['first', prefix + escapeLine(first)], ...counts];
+    const firstFacts: Fact[] = first === undefined ? [] : [['first', prefix + escapeLine(first)]];
+    return [...firstFacts, ...counts, ...listFailures(outcomes, prefix)];
   });
 }

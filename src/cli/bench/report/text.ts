@@ -39,11 +39,16 @@ export function formatSummary(summary: Summary, paint: Paint): string {
     ...(mode === 'operation'
       ? [[subject, ...tables.flatMap(formatTable), ...captions]]
       : [...tables.map(formatMarkdownTable), captions]),
-    ...scripts.map(({ title, methods, facts }) => [
-      title,
-      ...(methods.rows.length === 0 ? [] : [...indent(formatTable(methods)), '']),
-      ...formatFacts(facts),
-    ]),
+    ...scripts.map(({ title, tables, facts }) => {
+      const parts = [...tables.map(table => indent(formatTable(table))), formatFacts(facts)];
+      return [
+        title,
+        parts
+          .map(lines => lines.join('\n'))
+          .join('\n\n')
+          .trimEnd(),
+      ];
+    }),
     titled(STAGES_TITLE, stages.rows.length === 0 ? [] : indent(formatTable(stages))),
     titled(LIMITS_TITLE, formatFacts(limits)),
     ...(baseline === undefined ? [] : formatBaseline(baseline, paint)),
@@ -56,9 +61,9 @@ export function formatSummary(summary: Summary, paint: Paint): string {
   return `${texts.join('\n\n')}\n`;
 }
 
-function formatBaseline({ headline, isWithinTolerance, facts, table }: BaselineSummary, paint: Paint): string[][] {
+function formatBaseline({ headline, isWithinTolerance, facts, tables }: BaselineSummary, paint: Paint): string[][] {
   const title = isWithinTolerance === undefined ? headline : paint(isWithinTolerance ? 'green' : 'red', headline);
-  return [[title, ...formatFacts(facts)], formatMarkdownTable(table)];
+  return [[title, ...formatFacts(facts)], ...tables.map(formatMarkdownTable)];
 }
 
 function indent(lines: readonly string[]): string[] {
