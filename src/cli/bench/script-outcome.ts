@@ -6,6 +6,7 @@ import {
   type Interval,
   listIncreases,
   listServerErrors,
+  type ResponseSizes,
   sumIncreases,
   type Work,
 } from './script-work.js';
@@ -43,8 +44,7 @@ export interface ScriptReadings {
   readonly initial: readonly Metrics[];
   /** The members' metrics before and after the measured phase. */
   readonly interval: Interval;
-  /** The size of a response to the run's own polling. */
-  readonly statusBytes: number;
+  readonly sizes: ResponseSizes;
   readonly allowsErrors: boolean;
 }
 
@@ -60,7 +60,7 @@ const GROWTH_SECONDS_MIN = 1;
 
 /** As in the outcome's errors, those of the warm-up count too. */
 export function toScriptOutcome(readings: ScriptReadings): ScriptOutcome {
-  const { warmUp, measured, seconds, iterations, interval, statusBytes, allowsErrors } = readings;
+  const { warmUp, measured, seconds, iterations, interval, sizes, allowsErrors } = readings;
   const { callFailures: _, ...result } = measured;
   const add = (series: RegExp): number | undefined => sumIncreases(interval, series);
   const writes = add(REQUESTS) === undefined ? add(HANDLED) : (add(WRITES) ?? 0);
@@ -70,7 +70,7 @@ export function toScriptOutcome(readings: ScriptReadings): ScriptOutcome {
     firstError: warmUp?.firstError ?? result.firstError,
     failures: listFailures(readings),
     allowsErrors,
-    work: calculateWork(interval, iterations, statusBytes),
+    work: calculateWork(interval, iterations, sizes),
     writesPerSecond: writes && writes / seconds,
     growthBytesPerSecond: growths.length === 0 ? undefined : Math.max(...growths) / seconds,
   };

@@ -15,8 +15,16 @@ export interface Work {
   readonly methods: Readonly<Record<string, number>>;
   /** The keys in the ranges that were read, including those beyond a limit. Undefined for etcd, which does not count them. */
   readonly keysRead?: number | undefined;
-  /** The size of the requests and their responses, including watch events. */
+  /** The size of the requests and their responses, including watch events, without the headers of the responses. */
   readonly bytes: number;
+}
+
+/** The sizes that the members' counters of bytes include, but that are no work of a script. */
+export interface ResponseSizes {
+  /** Of a response to the run's own polling. */
+  readonly statusBytes: number;
+  /** Of the header in every response. */
+  readonly headerBytes: number;
 }
 
 /** The number of unary calls that the members have answered with one error status. */
@@ -30,9 +38,12 @@ export interface ServerErrors {
 /** The run itself polls Status, and a load balancer may poll the health service. */
 const OF_CLIENTS = /(?=.*grpc_service="(?:etcdserverpb|v3\w+)\.)(?=.*grpc_method="(?!Status")(\w+)")/;
 const RECEIVED = new RegExp(`^grpc_server_msg_received_total\\{${OF_CLIENTS.source}`);
+const SENT = new RegExp(`^grpc_server_msg_sent_total\\{${OF_CLIENTS.source}`);
 const FAILED = new RegExp(
   `^grpc_server_handled_total\\{${OF_CLIENTS.source}(?=.*grpc_type="unary").*grpc_code="(?!OK"|Canceled")(\\w+)"`,
 );
+/** A client with a user continues without a token after this error. */
+const AUTH_NOT_ENABLED = 'Authenticate FailedPrecondition';
 const STATUS_RESPONSES = /^grpc_server_handled_total\{(?=.*grpc_code="OK").*grpc_method="Status"/;
 const BYTES = /^etcd_network_client_grpc_(received|sent)_bytes_total$/;
 const KEYS_READ = /^kvorum_keys_read_total$/;
@@ -42,24 +53,27 @@ export function countRequests(interval: Interval): number | undefined {
   return sumIncreases(interval, RECEIVED);
 }
 
-/** Returns undefined without metrics. `statusBytes` is the size of a response to the run's own polling. */
-export function calculateWork(interval: Interval, iterations: number, statusBytes: number): Work | undefined {
+/** Returns undefined without metrics. */
+export function calculateWork(interval: Interval, iterations: number, sizes: ResponseSizes): Work | undefined {
   const bytes = sumIncreases(interval, BYTES);
   if (bytes === undefined || iterations === 0) return undefined;
   const keysRead = sumIncreases(interval, KEYS_READ);
+  const polledBytes = (sumIncreases(interval, STATUS_RESPONSES) ?? 0) * sizes.statusBytes;
+  // The events of a watch share a response, and its header, more often on a slow machine.
+  const headerBytes = (sumIncreases(interval, SENT) ?? 0) * sizes.headerBytes;
   const methods = [...groupIncreases(interval, RECEIVED)].sort(([, left], [, right]) => right - left);
   return {
     requests: (countRequests(interval) ?? 0) / iterations,
     methods: Object.fromEntries(methods.map(([method, count]) => [method, count / iterations])),
     keysRead: keysRead && keysRead / iterations,
-    bytes: Math.max(0, bytes - (sumIncreases(interval, STATUS_RESPONSES) ?? 0) * statusBytes) / iterations,
+    bytes: Math.max(0, bytes - polledBytes - headerBytes) / iterations,
   };
 }
 
 export function listServerErrors(interval: Interval): ServerErrors[] {
-  return [...groupIncreases(interval, FAILED)].map(([group, count]) => {
+  return [...groupIncreases(interval, FAILED)].flatMap(([group, count]) => {
     const [method = '', status = ''] = group.split(' ');
-    return { method, status, count };
+    return group === AUTH_NOT_ENABLED ? [] : { method, status, count };
   });
 }
 

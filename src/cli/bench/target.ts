@@ -18,7 +18,7 @@ import { isInMemory } from '../../runtime/file-systems.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { QUOTA_BYTES_DEFAULT } from '../../wire/quota.js';
-import { decode } from '../../wire/schema.js';
+import { decode, encode } from '../../wire/schema.js';
 import { connectInternally, connectTo, type Server, selectMember } from '../connect/server.js';
 import { assessFsync, type Fsync, hasDataInMemory, type Metrics, readMetrics } from '../connect/server-metrics.js';
 import { reclaimSpace } from '../reclaim/reclaim.js';
@@ -28,6 +28,7 @@ import { megabytes } from '../terminal/printer.js';
 import { RunLeases } from './leases.js';
 import { type MemberHistory, type MonitoredMember, monitorMembers } from './monitor.js';
 import { ScriptProcess } from './script-process.js';
+import type { ResponseSizes } from './script-work.js';
 import { addScheme } from './side-names.js';
 import type { Side, UserSide } from './sides.js';
 import { SpaceBudget } from './space.js';
@@ -96,8 +97,8 @@ export class Target {
   /** The process of `--script`, once it has started. */
   script: ScriptProcess | undefined;
   metricsBeforeScript: readonly Metrics[] = [];
-  /** The size of the last response that {@link readSizeBytes} has received. */
-  statusBytes = 0;
+  /** From the last response that {@link readSizeBytes} has received. */
+  responseSizes: ResponseSizes = { statusBytes: 0, headerBytes: 0 };
   /** The states of the members so far. Empty unless they are polled. */
   history: readonly MemberHistory[] = [];
   readonly #side: UserSide | StartedCluster;
@@ -200,8 +201,10 @@ export class Target {
     const options = { timeoutMs: SCRAPE_TIMEOUT_MS };
     const response = await this.#internalChannel.unary(Method.Status, EMPTY_BYTES, options).catch(() => undefined);
     if (response === undefined) return this.#sizeBytes;
-    this.statusBytes = response.length;
-    this.#sizeBytes = Number(decode('etcdserverpb.StatusResponse', response).dbSize);
+    const { header = {}, dbSize } = decode('etcdserverpb.StatusResponse', response);
+    const headerBytes = encode('etcdserverpb.StatusResponse', { header }).length;
+    this.responseSizes = { statusBytes: response.length, headerBytes };
+    this.#sizeBytes = Number(dbSize);
     return this.#sizeBytes;
   }
 

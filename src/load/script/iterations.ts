@@ -89,7 +89,7 @@ export class Iterations implements Load {
       },
     );
     iteration.hasCalled = this.#channel.pendingCalls > pendingCalls;
-    if (pendingCalls > PENDING_CALLS_MAX) this.#driver.abort(new Error(TOO_MANY_CALLS));
+    if (this.#channel.pendingCalls > PENDING_CALLS_MAX) this.#driver.abort(new Error(TOO_MANY_CALLS));
   }
 
   #end(iteration: Iteration, status: number, message: string): void {

@@ -2,56 +2,18 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import type { ClusterOptions } from 'kvorum';
-import type { BenchReport } from '../../../src/cli/bench/report/report.js';
 import { pages } from '../../docs/pages.js';
-import { startTestCluster } from '../../support/cluster.js';
-import { runKvorum, startKvorum } from '../../support/command.js';
+import { startKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
-import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
+import { bench, countCalls, PUT, SHORT_GOAL, startInFolder } from './script-support.js';
 
 const JOBS = join(packageRoot, 'examples', 'workload', 'jobs.mjs');
 const ETCD3 = pathToFileURL(join(packageRoot, 'node_modules/etcd3/lib/index.js'));
-const PUT = "export default ({ client, iteration }) => client.put('key/' + iteration, 'value');";
-const SHORT_GOAL = ['--rate', '50', '--seconds', '0.4', '--warmup', '0', '--max-p99', '60000'];
-
-async function bench(cwd: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
-  const result = await runKvorum(['bench', ...args, '--json', '-'], { cwd, env, timeoutMs: SLOW_STEP_TIMEOUT_MS });
-  return {
-    ...result,
-    get report(): BenchReport {
-      assert.notEqual(result.stdout, '', result.stderr);
-      return JSON.parse(result.stdout) as BenchReport;
-    },
-  };
-}
-
-/** Starts a cluster in a new folder. `run` saves a script there as s.mjs, and measures it on that cluster. */
-async function startInFolder(t: TestContext, options: ClusterOptions = {}) {
-  const cwd = temporaryDirectory(t);
-  const dataDir = join(cwd, 'kvorum.data');
-  const cluster = await startTestCluster(t, { dataDir, members: 1, logLevel: 'silent', ...options });
-  const save = (source: string | Buffer): string[] => {
-    writeFileSync(join(cwd, 's.mjs'), source);
-    return ['--script', 's.mjs', '--running'];
-  };
-  const run = (source: string | Buffer, ...flags: string[]) => bench(cwd, [...save(source), ...flags]);
-  return { cwd, client: cluster.client(), save, run };
-}
-
-/** Returns the calls, errors and failed comparisons of each method in the first measurement. */
-function countCalls({ outcomes }: BenchReport) {
-  const rows = outcomes[0]!.script!.methods.map(each => [
-    each.method,
-    [each.calls, each.errors, each.failedComparisons],
-  ]);
-  return Object.fromEntries(rows);
-}
 
 test('bench --script counts each call, stays in its namespace, ends its workers and cleans up', async t => {
   const { cwd, client, run } = await startInFolder(t);
@@ -69,7 +31,7 @@ test('bench --script counts each call, stays in its namespace, ends its workers 
       await client.txn({ success: [{ get: key }] });
       await client.put('lost', 'x', { lease: 1n }).catch(() => {});
     }`,
-    ...['--total', '40', '--clients', '4'],
+    ...['--total', '40', '--clients', '4', '--allow-errors'],
   );
   assert.equal(code, 0, stderr);
   assert.deepEqual(countCalls(report), { Txn: [80, 0, 30], Put: [0, 40, undefined] });
@@ -126,7 +88,19 @@ test('a script that cannot be measured gets one line and no report', { concurren
     'has no default export': ['export function setup() {}', /default export/],
     'throws in setup': [`export function setup() {\n  throw new Error('no');\n}\n${PUT}`, /s\.mjs:2: Error: no/],
     'makes no request': ['export default async () => {}', /made no request/],
-    'does not await its call': ["export default ({ client }) => void client.get('a')", /await each call/],
+    'throws in teardown': [`${PUT}\nexport function teardown() {\n  throw new Error('no');\n}`, /s\.mjs:3: Error: no/],
+    'exits in teardown': [`${PUT}\nexport const teardown = () => process.exit(0);`, /process\.exit/],
+    'throws in a listener of signal': [
+      `export const setup = ({ signal }) => signal.addEventListener('abort', async () => {
+        await new Promise(setImmediate);
+        throw new Error('no');
+      });\n${PUT}`,
+      /s\.mjs:3: Error: no/,
+    ],
+    'has a step for each iteration': [
+      "export default ({ step }) => { for (let n = 0; n <= 100; n++) step('key ' + n, () => {}).catch(() => {}); }",
+      /'key 100'/,
+    ],
     exits: ['export default () => process.exit(0)', /process\.exit/],
     'leaves a rejection unhandled': [
       `export const setup = () => void Promise.reject(new Error('no'));\n${PUT}`,
@@ -184,13 +158,14 @@ test('a script stops before it fills the quota', async t => {
   assert.deepEqual(await client.alarms(), []);
 });
 
-test('Ctrl-C ends a script, and deletes its keys and leases', async t => {
+test('Ctrl-C tears a script down, and deletes its keys and leases', async t => {
   const { cwd, client, save } = await startInFolder(t);
   const source = `import { writeFileSync } from 'node:fs';
     export async function setup({ client, signal }) {
-      signal.addEventListener('abort', () => writeFileSync('ended', ''));
       await client.lease({ ttlSeconds: 600 });
+      return signal;
     }
+    export const teardown = ({ data: signal }) => signal.aborted && writeFileSync('ended', '');
     ${PUT}`;
   const command = startKvorum(t, ['bench', ...save(source), '--seconds', '600', '--clients', '4'], { cwd });
   const countKeys = async () => (await client.getAll({ prefix: '' }, { countOnly: true })).count;

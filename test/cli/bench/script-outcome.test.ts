@@ -28,7 +28,7 @@ function read(before: Members, after: Members, change: Partial<ScriptReadings> =
     iterations: 10,
     initial: toMetrics(before),
     interval: [toMetrics(before), toMetrics(after)],
-    statusBytes: 50,
+    sizes: { statusBytes: 50, headerBytes: 20 },
     allowsErrors: false,
     ...change,
   });
@@ -60,9 +60,10 @@ test("the store's growth is unknown in a phase that is too short to measure it",
   assert.deepEqual([measure(0.9, 4096), measure(1, 4096), measure(2, 8192)], [undefined, 0, 2048]);
 });
 
-test("the work of an iteration adds up all members, without the run's own polling and health checks", () => {
+test("the work of an iteration adds up all members, without the run's own polling, health checks and headers", () => {
   const member = {
     [received('Range')]: 10,
+    [received('Range').replace('received', 'sent')]: 10,
     [received('Put')]: 0,
     [received('Status', 'etcdserverpb.Maintenance')]: 4,
     [received('Check', 'grpc.health.v1.Health')]: 4,
@@ -74,7 +75,7 @@ test("the work of an iteration adds up all members, without the run's own pollin
     requests: 2,
     methods: { Range: 2 },
     keysRead: 7,
-    bytes: 100,
+    bytes: 60,
   });
   assert.deepEqual([read([{ up: 1 }], [member]).work?.keysRead, read([{}], [{}]).work], [undefined, undefined]);
 });
@@ -86,6 +87,7 @@ for (const [condition, errors, known, counts] of [
   ['a call that has reached no member', {}, { failed: 3, excused: 0 }, [3]],
   ['an attempt that was retried', { [handled('Put', 'Unavailable')]: 3 }, { failed: 0, excused: 3 }, []],
   ['a canceled call', { [handled('Put', 'Canceled')]: 3 }, undefined, []],
+  ['a login that the cluster does not need', { [handled('Authenticate', 'FailedPrecondition')]: 3 }, undefined, []],
   ['a stream', { [handled('Watch', 'Unavailable', 'bidi_stream')]: 3 }, undefined, []],
 ] as const) {
   test(`the errors of ${condition} count as the failed calls [${counts}]`, () => {
@@ -141,6 +143,14 @@ test('--gate work accepts a slow run, but not a failed iteration or unknown work
   const failed = withWork({}, { errors: [{ status: 2, message: 'thrown', count: 1 }] });
   const codes = [slow, failed, withWork(undefined)].map(now => compare(gate, now).code);
   assert.deepEqual([codes, compare(['--tolerance', '25'], slow).code], [[0, 1, 1], 1]);
+});
+
+test('--gate work accepts one more request per second on watch streams', () => {
+  const judge = (watches: number) => {
+    const now = withWork({ methods: { ...WORK.methods, Watch: watches } }, { seconds: 10, started: 100 });
+    return compare(['--gate', 'work'], now).code;
+  };
+  assert.deepEqual([judge(0.1), judge(0.12)], [0, 1]);
 });
 
 test('a baseline without work is compared by its times, and --gate work rejects it', () => {

@@ -21,10 +21,12 @@ interface Tolerance {
 }
 
 export const COUNT_TOLERANCE: Tolerance = { fraction: 0.05, amount: 0.01 };
-/** The size of a message also depends on its revisions and on the IDs of the cluster. */
+/** The size of a message also depends on its revisions and lease IDs. */
 export const BYTES_TOLERANCE: Tolerance = { fraction: 0.1, amount: 16 };
 /** Clients send these at intervals, so a slower run has more of them per iteration. */
 const PERIODIC_METHODS = ['LeaseKeepAlive', 'Authenticate'];
+/** A client also probes a silent watch stream at intervals, which the members count like a new watch. */
+const WATCH_PROBES_PER_SECOND = 1;
 
 /** Returns the work in each measurement of the first side that has recorded it. */
 export function listWork({ pairs }: MeasuredCell): Work[] {
@@ -42,8 +44,13 @@ export function compareWork(cell: MeasuredCell, match: MeasuredCell): WorkFigure
   };
   const methods = new Set([...now, ...before].flatMap(({ methods }) => Object.keys(methods)));
   for (const method of PERIODIC_METHODS) methods.delete(method);
+  const probes = WATCH_PROBES_PER_SECOND * median(cell.pairs.map(([first]) => first!.seconds / first!.started));
+  const compareMethod = (method: string): WorkFigure => {
+    const amount = COUNT_TOLERANCE.amount + (method === 'Watch' ? probes : 0);
+    return compare(`${method} requests`, { ...COUNT_TOLERANCE, amount }, work => work.methods[method] ?? 0);
+  };
   return [
-    ...[...methods].map(method => compare(`${method} requests`, COUNT_TOLERANCE, work => work.methods[method] ?? 0)),
+    ...[...methods].map(compareMethod),
     compare('keys read', COUNT_TOLERANCE, ({ keysRead }) => keysRead ?? Number.NaN),
     compare('bytes', BYTES_TOLERANCE, ({ bytes }) => bytes),
   ].filter(({ value, earlier }) => Number.isFinite(value + earlier));
