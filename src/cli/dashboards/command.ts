@@ -32,7 +32,9 @@ import {
   instanceOf,
   type ScrapedCluster,
 } from './discovery.js';
-import { type TlsFiles, writeDashboardFiles } from './files.js';
+import { readUserJobs, type TlsFiles, writeDashboardFiles } from './files.js';
+import { addUserJobs, describeJob } from './jobs.js';
+import { parseServiceTargets, type ServiceTarget } from './services.js';
 import { COMPOSE, listFiles, readTemplates, type Texts } from './templates.js';
 import { checkTls, runServers } from './up.js';
 
@@ -44,6 +46,12 @@ const flags = {
     help: 'for --up: docker, podman, or binaries on the PATH (default: the first that is available)',
   },
   out: { kind: 'text', placeholder: 'DIR', help: 'write the configuration, rules and dashboards to DIR' },
+  scrape: {
+    kind: 'text',
+    isRepeatable: true,
+    placeholder: 'NAME=HOST:PORT[/PATH]',
+    help: 'also scrape your service as the job NAME, by default at /metrics; repeatable',
+  },
   overwrite: { kind: 'boolean', help: 'also replace edited files and those of other programs' },
   ...targetFlags,
   ...helpFlags,
@@ -54,7 +62,7 @@ const help = {
   about: 'Shows the running cluster in Grafana, or writes the files for your own Prometheus and Grafana.',
   examples: [
     'kvorum dashboards --up',
-    'kvorum dashboards --up --endpoints 127.0.0.1:2379',
+    'kvorum dashboards --up --scrape shop=127.0.0.1:8080',
     'kvorum dashboards --out monitoring',
   ],
   groups: { Flags: flags },
@@ -74,12 +82,13 @@ export async function dashboardsCommand(
   if (words.length > 0) throw invalidOption(`dashboards takes only flags, got ${words[0]}`);
   if (values.out === '') throw invalidOption('--out must not be empty');
   if (values.overwrite && values.out === undefined) throw invalidOption('--overwrite requires --out');
-  if (values.up) return await runUp(values, print, trapSignals);
+  const services = parseServiceTargets(values.scrape);
+  if (values.up) return await runUp(values, services, print, trapSignals);
   if (values.runtime !== undefined) throw invalidOption('--runtime requires --up');
   if (values.out === undefined) {
     throw invalidOption('dashboards requires --up or --out: kvorum dashboards --up, or kvorum dashboards --out DIR');
   }
-  const password = await writeFiles(values.out, await findClusterOrAssume(values, print), values, print);
+  const password = await writeFiles(values.out, await findClusterOrAssume(values, print), services, values, print);
   print.out(
     [
       '',
@@ -94,7 +103,12 @@ export async function dashboardsCommand(
   return 0;
 }
 
-async function runUp(values: Values, print: Printer, trapSignals: TrapSignals): Promise<number> {
+async function runUp(
+  values: Values,
+  services: readonly ServiceTarget[],
+  print: Printer,
+  trapSignals: TrapSignals,
+): Promise<number> {
   const runtime = await chooseRuntime(values.runtime, findConsoleCommand(values), print);
   // The default endpoints may belong to the cluster of another project.
   const { server, cluster: running } = await findTarget(values, process.env, { requiresCluster: true });
@@ -110,9 +124,9 @@ async function runUp(values: Values, print: Printer, trapSignals: TrapSignals): 
   try {
     const cluster = await discover();
     await checkTls(cluster);
-    if (values.out !== undefined) await writeFiles(values.out, cluster, values, print);
+    if (values.out !== undefined) await writeFiles(values.out, cluster, services, values, print);
     const stop = trapSignals({ alwaysCleansUp: true });
-    return await runServers(runtime, readFilesToRun(values.out), discover, print, stop);
+    return await runServers(runtime, readFilesToRun(values.out, services), discover, print, stop);
   } finally {
     finished.abort();
   }
@@ -143,10 +157,17 @@ async function findClusterOrAssume(values: Values, print: Printer): Promise<Scra
 }
 
 /** Resolves with Grafana's password. */
-async function writeFiles(directory: string, cluster: ScrapedCluster, values: Values, print: Printer): Promise<string> {
-  const password = await writeDashboardFiles(
+async function writeFiles(
+  directory: string,
+  cluster: ScrapedCluster,
+  services: readonly ServiceTarget[],
+  values: Values,
+  print: Printer,
+): Promise<string> {
+  const { password, jobs } = await writeDashboardFiles(
     directory,
     cluster,
+    services,
     await findTlsFiles(cluster, values),
     values.overwrite === true,
   );
@@ -154,7 +175,7 @@ async function writeFiles(directory: string, cluster: ScrapedCluster, values: Va
   if (sockets.length > 0) {
     print.error(`the files omit ${sockets.join(', ')}: only kvorum dashboards --up can scrape a unix socket\n`);
   }
-  print.out(`written to ${directory} for ${listInstances(cluster)}\n`);
+  print.out(`written to ${directory} for ${[listInstances(cluster), ...jobs.map(describeJob)].join(', ')}\n`);
   return password;
 }
 
@@ -173,9 +194,10 @@ async function findTlsFiles({ tls }: ScrapedCluster, values: Values): Promise<Tl
   return files;
 }
 
-/** Returns the package's files, with the dashboards and rules that the user has added to `directory`. */
-function readFilesToRun(directory: string | undefined): Texts {
+/** Returns the package's files, with `services` and with the user's jobs, dashboards and rules in `directory`. */
+function readFilesToRun(directory: string | undefined, services: readonly ServiceTarget[]): Texts {
   const texts = readTemplates();
+  addUserJobs(texts, directory === undefined ? [] : readUserJobs(directory), services);
   if (directory === undefined) return texts;
   try {
     const names = [...listFiles(directory, 'grafana/dashboards'), ...listFiles(directory, 'prometheus/rules')];

@@ -1,6 +1,7 @@
 /** What the two ways to run Prometheus and Grafana have in common. */
 import { parse } from 'yaml';
 import type { Command } from '../../host/data/watchdog.js';
+import { listUserJobs } from './jobs.js';
 import { DATA_SOURCE, editYaml, PROMETHEUS_CONFIG, SCRAPE_JOB, TARGETS, type Texts } from './templates.js';
 
 export interface Program {
@@ -53,14 +54,19 @@ export const RETENTION_FLAG = '--storage.tsdb.retention.time=12h';
 /** Points Prometheus at the relay, and Grafana at Prometheus. Each `host:port` is as its client sees it. */
 export function connectServers(texts: Texts, relay: string, prometheus: string): void {
   texts.delete(TARGETS);
+  const jobs = listUserJobs(texts);
   editYaml(texts, PROMETHEUS_CONFIG, config => {
     config.deleteIn([...SCRAPE_JOB, 'file_sd_configs']);
     config.setIn([...SCRAPE_JOB, 'http_sd_configs'], [{ url: `http://${relay}/targets`, refresh_interval: '1s' }]);
+    for (const [at, { canBeRelayed }] of jobs.entries()) {
+      if (canBeRelayed) config.setIn(['scrape_configs', at + 1, 'proxy_url'], `http://${relay}`);
+    }
   });
   const interval: string = parse(texts.get(PROMETHEUS_CONFIG) as string).global.scrape_interval;
   editYaml(texts, DATA_SOURCE, provisioning => {
     provisioning.setIn(['datasources', 0, 'url'], `http://${prometheus}`);
-    // The shipped value allows for slower jobs, which this Prometheus never has.
+    // The shipped value allows for slower jobs.
+    if (jobs.some(({ hasOwnInterval }) => hasOwnInterval)) return;
     provisioning.setIn(['datasources', 0, 'jsonData', 'timeInterval'], interval);
   });
 }

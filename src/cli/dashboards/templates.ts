@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Document, parseDocument } from 'yaml';
+import { type Document, parseDocument, type Tags } from 'yaml';
 
 /** The texts of files, by their relative paths with forward slashes. */
 export type Texts = Map<string, string>;
@@ -33,9 +33,16 @@ export function listFiles(directory: string, folder: string): string[] {
 
 /** Changes one of the YAML files, and keeps its comments. */
 export function editYaml(texts: Texts, name: string, edit: (document: Document) => void): void {
-  const document = parseDocument(texts.get(name) as string);
+  const text = texts.get(name) as string;
+  const document = name === PROMETHEUS_CONFIG ? parsePrometheusConfig(text) : parseDocument(text);
   edit(document);
   texts.set(name, document.toString({ lineWidth: 0 }));
+}
+
+/** Parses numbers as text, so that an edit does not turn a user's `password: 007` into `password: 7`. */
+export function parsePrometheusConfig(text: string): Document {
+  const customTags = (tags: Tags) => tags.filter(tag => typeof tag === 'string' || !/:(int|float)$/.test(tag.tag));
+  return parseDocument(text, { customTags });
 }
 
 /** Returns a new password for Grafana's user `admin`. */

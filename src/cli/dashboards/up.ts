@@ -1,7 +1,7 @@
 /**
  * `kvorum dashboards --up`: runs Prometheus and Grafana until the command is interrupted.
  *
- *     browser ──> Grafana ──> Prometheus ──> relay, in this process ──> members
+ *     browser ──> Grafana ──> Prometheus ──> relay, in this process ──> members, and the user's services
  */
 import { parse } from 'yaml';
 import { StartError } from '../../base/start-error.js';
@@ -13,6 +13,7 @@ import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
 import { type Discovery, instanceOf, type ScrapedCluster } from './discovery.js';
 import { describeRequestError, getText } from './http.js';
+import { describeJob, listUserJobs, type UserJob } from './jobs.js';
 import { waitForGrafana, waitForPrometheus } from './readiness.js';
 import { Relay } from './relay.js';
 import type { Program, Row, RunPlan, RunSettings, Runtime } from './runtime.js';
@@ -57,7 +58,9 @@ export async function runServers(
   const [relayPort, prometheus, grafana] = (await freePorts(3)) as [number, number, number];
   const ending = new AbortController();
   void whenAborted(stop).then(() => ending.abort('interrupted'));
-  const relay = new Relay(discover, line => print.error(`${line}\n`));
+  const jobs = listUserJobs(texts);
+  const services = jobs.flatMap(({ addresses, canBeRelayed }) => (canBeRelayed ? addresses : []));
+  const relay = new Relay(discover, services, line => print.error(`${line}\n`));
   const workspace = new Workspace('dashboards');
   try {
     const ports = { relay: relayPort, prometheus, grafana };
@@ -68,7 +71,7 @@ export async function runServers(
     await reportWait('Prometheus to start', waitForPrometheus(settings, subprocesses, relay, ending.signal));
     const [{ uid }] = parse(texts.get(DATA_SOURCE) as string).datasources as [{ uid: string }];
     const grafanaRows = runtime.advice ?? [await checkGrafana(settings, uid, servers, ending, print)];
-    print.out(describeServers(await discover(), settings, grafanaRows));
+    print.out(describeServers(await discover(), jobs, settings, grafanaRows));
     await whenAborted(ending.signal);
   } catch (error) {
     // Keeps the first reason, if an interruption or the exit of a server has caused this error.
@@ -148,11 +151,17 @@ async function checkGrafana(
   return ['Grafana', `http://127.0.0.1:${settings.ports.grafana}  (to edit: admin, ${settings.password})`];
 }
 
-function describeServers({ name, targets }: ScrapedCluster, { ports }: RunSettings, grafana: readonly Row[]): string {
+function describeServers(
+  { name, targets }: ScrapedCluster,
+  jobs: readonly UserJob[],
+  { ports }: RunSettings,
+  grafana: readonly Row[],
+): string {
   const rows: Row[] = [
     ...grafana,
     ['Prometheus', `http://127.0.0.1:${ports.prometheus}`],
     ['Cluster', `${name} (${targets.map(({ member }) => member).join(', ')}), scraped every second`],
+    ...jobs.map((job): Row => ['Job', describeJob(job)]),
   ];
   return `${rows.map(([label, text]) => `${label.padEnd(12)}${text}\n`).join('')}Press Ctrl-C to stop.\n`;
 }

@@ -11,7 +11,7 @@ import { packageRoot } from '../../support/package-root.js';
 import { requireFile, requireMounts, requirePeer } from '../../support/peers.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { eventually } from '../../support/wait.js';
-import { type ComposeFile, Machine, targetsOf, testWithCluster } from './support.js';
+import { type ComposeFile, Machine, startService, targetsOf, testWithCluster } from './support.js';
 
 const DOCKER_COMPOSE = join(packageRoot, 'node_modules', '.cache', 'compose', 'bin', 'docker-compose');
 
@@ -36,17 +36,22 @@ async function readWithCompose(machine: Machine, file: string, input?: string): 
 for (const [engine, info] of Object.entries(ENGINES)) {
   const signal = engine === 'Docker Engine' ? 'SIGINT' : 'SIGKILL';
   testWithCluster(
-    `dashboards --up scrapes a TLS cluster from ${engine}, and leaves no container after ${signal}`,
+    `dashboards --up scrapes a TLS cluster and a service from ${engine}, and leaves no container after ${signal}`,
     { tls: { clientCertAuth: true } },
     async ({ machine, cluster, prometheus }, t) => {
       if (!requireFile(t, DOCKER_COMPOSE)) return;
       machine.installDocker(info, prometheus, 'host' in info ? 'podman' : 'docker');
-      const run = await machine.up().ready();
+      const service = await startService(t, { '/$HOME': 'orders_total 7\n' });
+      const run = await machine.up('--scrape', `shop=${service}/$HOME`).ready();
       await run.untilTargets(targetsOf(cluster.members));
+      await run.untilSamples('orders_total', [`shop ${service} 7`]);
       await machine.logged('data source check');
 
       const { text = '' } = await machine.logged('compose up');
       assert.doesNotMatch(text, /PRIVATE KEY/);
+      // The fake's Prometheus would also reach the service without the relay.
+      const [, relay] = /url: (\S+)\/targets/.exec(text) ?? [];
+      assert.ok(text.includes(`proxy_url: ${relay}\n`));
       const { prometheus: scraper, grafana } = (parse(text) as ComposeFile).services;
       const listenHosts = [scraper.command.at(-1)?.split(/[=:]/)[1], grafana.environment.GF_SERVER_HTTP_ADDR];
       if (engine === 'Docker Engine' || engine === 'rootless Podman') {

@@ -1,6 +1,6 @@
 /** `kvorum dashboards --up` with the real Prometheus and a fake Grafana: changing clusters, and failures. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { dashboardsCommand } from '../../../src/cli/dashboards/command.js';
@@ -15,7 +15,7 @@ import { Prometheus } from '../../support/prometheus.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { eventually } from '../../support/wait.js';
 import { checkPanels } from './panels.js';
-import { Machine, setUp, targetsOf, testWithCluster } from './support.js';
+import { Machine, setUp, startService, targetsOf, testWithCluster } from './support.js';
 
 test(
   'dashboards --up scrapes the cluster of its folder, prints the URLs, and leaves nothing after Ctrl-C',
@@ -172,6 +172,49 @@ testWithCluster(
     assert.ok((await machine.logged('grafana')).dashboards?.includes('mine.json'));
     assert.equal(await run.stop('SIGTERM'), 0);
     assert.ok(readdirSync(machine.at('out/prometheus')).includes('targets.json'));
+  },
+);
+
+testWithCluster(
+  "dashboards --up --scrape forms one job of each name, reports a failing target, and drops the members' series",
+  {},
+  async ({ machine }, t) => {
+    const embedded = 'etcd_server_has_leader{member="m1"} 0\n';
+    const pages: Record<string, string> = { '/metrics': `orders_total 1\n${embedded}`, '/more': 'orders_total 2\n' };
+    const [first, second] = [await startService(t, pages), await startService(t, pages)];
+    const targets = [`shop=${first}`, `shop=${first}/more`, `shop=${second}`, `late=${second}/late`];
+    const run = await machine.up(...targets.map(target => `--scrape=${target}`)).ready();
+    assert.ok(run.out.includes(`\nJob         shop (${first}, ${second})\nJob         late (${second})\n`), run.out);
+    await run.untilSamples('orders_total', [`shop ${first}/metrics 1`, `shop ${first}/more 2`, `shop ${second} 1`]);
+    await run.untilSamples('up{job="late"}', [`late ${second} 0`]);
+    assert.deepEqual(await run.query('etcd_server_has_leader{job!="etcd"}'), []);
+    await eventually(() => run.error.includes(`cannot scrape http://${second}/late: `));
+    pages['/late'] = 'orders_total 3\n';
+    await run.untilSamples('up{job="late"}', [`late ${second} 1`]);
+    await eventually(() => run.error.includes(`scraping http://${second}/late again\n`));
+  },
+);
+
+testWithCluster(
+  'dashboards --up --out scrapes a job that the user has added to the files, and so does a Prometheus of the user',
+  {},
+  async ({ machine }, t) => {
+    const service = await startService(t, { '/metrics': 'orders_total 1\n', '/metrics?all=1': 'orders_total 2\n' });
+    const flags = ['--out', machine.at('out'), '--data-dir', machine.at('kvorum.data')];
+    await runSubcommand(dashboardsCommand, ...flags, '--scrape', `no=${service}`);
+    const job = `  - { job_name: mine, params: { all: ["1"] }, static_configs: [{ targets: ["${service}"] }] }\n`;
+    appendFileSync(machine.at('out/prometheus/prometheus.yml'), job);
+    const run = await machine.up(...flags).ready();
+    await run.untilSamples('orders_total', [`no ${service} 1`, `mine ${service} 2`]);
+    const prometheus = await Prometheus.start(machine.at('out'));
+    try {
+      await eventually(
+        () => prometheus.query('orders_total{job="no"} == 1 or orders_total{job="mine"} == 2'),
+        samples => samples.length === 2,
+      );
+    } finally {
+      await prometheus.end();
+    }
   },
 );
 

@@ -1,6 +1,9 @@
 /** Runs `kvorum dashboards --up` on a machine whose PATH has only the programs that a test installs. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -164,6 +167,13 @@ export class Run {
     return ((await response.json()) as { data: { result: [] } }).data.result;
   }
 
+  /** Waits until a query returns exactly these samples, each as `JOB INSTANCE VALUE`. */
+  async untilSamples(expression: string, expected: readonly string[]): Promise<void> {
+    const readSamples = async () =>
+      (await this.query(expression)).map(({ metric, value }) => `${metric.job} ${metric.instance} ${value[1]}`);
+    await eventually(readSamples, found => isDeepStrictEqual(found.sort(), expected.toSorted()));
+  }
+
   /** Waits until Prometheus has exactly these targets, each as `MEMBER INSTANCE UP`. */
   async untilTargets(expected: readonly string[]): Promise<void> {
     const readTargets = async () =>
@@ -177,6 +187,16 @@ export class Run {
 /** Returns the targets of members that are all up or all down, for {@link Run.untilTargets}. */
 export function targetsOf(members: readonly { name: string; endpoint: string }[], up: 0 | 1 = 1): string[] {
   return members.map(({ name, endpoint }) => `${name} ${endpoint.replace(/^\w+:\/\//, '')} ${up}`);
+}
+
+/** Starts a service that responds with the text of a path in `pages`, or with status 404. Returns its `HOST:PORT`. */
+export async function startService(t: TestContext, pages: Readonly<Record<string, string>>): Promise<string> {
+  const server = createServer(({ url = '' }, response) => {
+    response.writeHead(url in pages ? 200 : 404, { 'content-type': 'text/plain; version=0.0.4' }).end(pages[url]);
+  });
+  t.after(() => server.close().closeAllConnections());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 /** A zombie has exited, even if the machine has no init process that reaps it. */
