@@ -5,18 +5,24 @@
  *
  * A start that finds the mark continues the import. The code for key files is loaded only if there are keys to load.
  */
+import { createHash } from 'node:crypto';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { KvorumError } from '../../base/errors.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { KeyFile } from '../../key-file/index.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { attempt } from '../../runtime/file-errors.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { nameOf } from '../config/option-names.js';
 import { OPTIONS } from '../config/schema.js';
 import { peekDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { shellQuote } from '../data/files.js';
 import { awaitsInitialKeys, INITIAL_KEYS_MARKER, setAwaitsInitialKeys } from '../data/initial-keys-marker.js';
+import { KEYS_DIGEST_FILE } from '../data/saved-files.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import type { RemoteMembers } from './remote-members.js';
@@ -69,15 +75,7 @@ export function prepareInitialKeys(
   const isMarkWrong = (file !== undefined) !== awaitsInitialKeys(directory.path);
   if (isMarkWrong && directory.describe() === undefined)
     setAwaitsInitialKeys(directory.path, file !== undefined, directory.isDurable);
-  if (!awaitsInitialKeys(directory.path)) {
-    if (typeof resolved.initialKeys === 'string') {
-      const target =
-        directory.path === OPTIONS.dataDir.commandDefault ? '' : ` --data-dir ${shellQuote(directory.path)}`;
-      const remedy = `to load the file, run: kvorum import ${shellQuote(resolved.initialKeys)}${target}`;
-      logger.info(`${name} is only for a new cluster, and ${directory.path} has one; ${remedy}`);
-    }
-    return undefined;
-  }
+  if (!awaitsInitialKeys(directory.path)) return undefined;
   if (file === undefined) {
     throw new StartError(
       'KVORUM_DATA_DIR_MISMATCH',
@@ -102,6 +100,33 @@ export function prepareInitialKeys(
     setAwaitsInitialKeys(directory.path, false, directory.isDurable);
     for (const release of releases) release();
   };
+}
+
+/**
+ * Records the digest of the key file, and logs if the start has skipped it. That is a warning only if the file differs
+ * from that of the previous start, because a dev script passes the same file every time.
+ */
+export function noteKeyFile(
+  { initialKeys: path }: ResolvedOptions,
+  directory: DataDirectory,
+  wasLoaded: boolean,
+  logger: Logger,
+): void {
+  if (typeof path !== 'string' || directory.isEphemeral) return;
+  const sha256 = attempt(() => digestKeyFile(path));
+  const isChanged = sha256 !== undefined && sha256 !== directory.saved.read(KEYS_DIGEST_FILE)?.sha256;
+  // After a failure, as on a full disk, the next start warns.
+  if (isChanged) attempt(() => directory.saved.write(KEYS_DIGEST_FILE, { sha256 }));
+  if (wasLoaded) return;
+  const target = directory.path === OPTIONS.dataDir.commandDefault ? '' : ` --data-dir ${shellQuote(directory.path)}`;
+  const cause = `${nameOf('initialKeys')} is only for a new cluster, and ${directory.path} has one`;
+  logger[isChanged ? 'warn' : 'info'](`${cause}; to load the file, run: kvorum import ${shellQuote(path)}${target}`);
+}
+
+/** Returns undefined for a pipe or a device, whose read could block. */
+function digestKeyFile(path: string): string | undefined {
+  if (!statSync(path).isFile()) return undefined;
+  return createHash('sha256').update(readBoundedFile(path, TEXT_FILE)).digest('hex');
 }
 
 function explainLoadError(cause: unknown, { name }: KeyFile, dataDir: string | undefined): StartError {

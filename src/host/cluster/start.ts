@@ -29,7 +29,7 @@ import { bootstrapOrReopen, openEndpointTls } from './bootstrap.js';
 import { Host } from './host.js';
 import { prepareInitialData } from './initial-data.js';
 import { initialDescription } from './initial-description.js';
-import { prepareInitialKeys, readInitialKeys } from './initial-keys.js';
+import { noteKeyFile, prepareInitialKeys, readInitialKeys } from './initial-keys.js';
 import { listAddresses, portsInUseWarning, resolveMemberAddresses } from './member-addresses.js';
 import type { RemoteMembers } from './remote-members.js';
 import { startMembers } from './start-members.js';
@@ -125,6 +125,7 @@ export async function startHost(options: ResolvedOptions, variant: StartVariant)
     if (dataDir !== undefined) await host.recorder.identifyProcess();
     await (remote?.start(host.localMember) ?? startMembers(host)).catch(throwStartError);
     await loadInitialKeys?.(host.client()).catch(throwStartError);
+    noteKeyFile(options, directory, loadInitialKeys !== undefined, logger);
     await host.incidents.noteStart(loadInitialKeys !== undefined).catch(throwStartError);
     await threads.abandon();
 

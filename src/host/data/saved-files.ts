@@ -2,16 +2,19 @@
  * The files that a data directory keeps for its next start, apart from its data. The directory's origin (identity.ts) is
  * decided once, when it is opened, and selects the files that still apply:
  *
- *                   id      ports, lab   backups
- *     same          kept    kept         kept
- *     moved         kept    dropped      kept
- *     new, copied   new     dropped      dropped     a copy must get neither the clients nor the backups of its original
+ *                   id      ports, lab   backups   initial keys
+ *     same          kept    kept         kept      kept
+ *     moved         kept    dropped      kept      kept
+ *     copied        new     dropped      dropped   kept
+ *     new           new     dropped      dropped   dropped
+ *
+ * A copy must get neither the clients nor the backups of its original.
  *
  * Invariants:
  *   - Opening changes nothing. The first write removes the dropped files, and only then records the identity.
  *   - A file is written only if its content changes, so that a restart alerts no file watcher.
  *
- * The files are not synced: without them, a start takes other ports, and keeps more backups.
+ * The files are not synced: without them, a start takes other ports, keeps more backups, and repeats a warning.
  */
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -31,16 +34,18 @@ import {
 export const MEMBER_PORTS_FILE = '.kvorum-ports';
 /** The port and token of the lab. */
 export const LAB_ADDRESS_FILE = 'kvorum-lab.json';
+/** The digest of the key file that the last start with initial keys was given. */
+export const KEYS_DIGEST_FILE = '.kvorum-keys-digest';
 
-const FILES = [MEMBER_PORTS_FILE, LAB_ADDRESS_FILE, BACKUP_LIST_FILE] as const;
+const FILES = [MEMBER_PORTS_FILE, LAB_ADDRESS_FILE, BACKUP_LIST_FILE, KEYS_DIGEST_FILE] as const;
 export type SavedFile = (typeof FILES)[number];
 export const SAVED_FILE_NAMES: readonly string[] = [IDENTITY_FILE, ...FILES];
 
 const KEPT_FILES: Record<Origin, readonly SavedFile[]> = {
   same: FILES,
-  moved: [BACKUP_LIST_FILE],
+  moved: [BACKUP_LIST_FILE, KEYS_DIGEST_FILE],
   new: [],
-  copied: [],
+  copied: [KEYS_DIGEST_FILE],
 };
 
 export class SavedFiles {

@@ -68,6 +68,19 @@ test('only a new cluster reads the file of initialKeys, and a restart logs no wa
   );
 });
 
+test('a restart warns once about each change of the skipped file of initialKeys', async t => {
+  const { file, dataDir } = writeKeys(t, '');
+  const warnings: string[] = [];
+  for (const contents of ['a: 1', 'a: 1', 'b: 2', 'b: 2', 'a: 1']) {
+    writeFileSync(file, contents);
+    const logger = pino({}, { write: line => void (line.includes('kvorum import') && warnings.push(contents)) });
+    const cluster = await startTestCluster(t, { members: 1, dataDir, logger, logLevel: 'warn', initialKeys: file });
+    assert.deepEqual(await readStore(cluster), ['a=1']);
+    await cluster.close();
+  }
+  assert.deepEqual(warnings, ['b: 2', 'a: 1']);
+});
+
 test('invalid initial keys fail the start before the data directory is created', async t => {
   const { file, dataDir } = writeKeys(t, 'a: 1\na: 2\n');
   const circular: Record<string, unknown> = {};
