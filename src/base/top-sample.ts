@@ -14,6 +14,7 @@ export interface TopRow {
   readonly method: RequestMethod;
   readonly calls: number;
   readonly callsPerSecond: number;
+  /** Number of failed calls. A stream or a wait that its client has canceled has not failed. */
   readonly errors: number;
   /** Number of executed transactions that compare a key of the group. */
   readonly compares: number;

@@ -115,6 +115,26 @@ export interface TraceRecord extends RequestInfo {
 /** A request that has no response yet. */
 export type PendingRequest = Omit<TraceRecord, 'code' | 'error'>;
 
+/** The calls that stay open by design, so that their duration and their cancellation say nothing. */
+export const LONG_CALLS: ReadonlySet<string> = new Set<RequestMethod>([
+  'Watch',
+  'LeaseKeepAlive',
+  'Lock',
+  'Campaign',
+  'Observe',
+  'Snapshot',
+]);
+/** `GrpcCode.Canceled`, which this folder cannot import. */
+const CANCELED = 1;
+
+/**
+ * Returns whether a call has failed. Canceling is the normal way to end one of the {@link LONG_CALLS}. Any other call that
+ * was canceled has failed, because that is how a client's timeout usually reaches the server.
+ */
+export function isFailure(method: string, code: number): boolean {
+  return code !== 0 && !(code === CANCELED && LONG_CALLS.has(method));
+}
+
 /** Maximum number of characters of a key or name in a line. */
 const TEXT_LENGTH_MAX = 120;
 /** Maximum number of keys in a line. */

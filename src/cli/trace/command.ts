@@ -5,7 +5,7 @@ import { readField } from '../../base/json-bytes.js';
 import { plural } from '../../base/prose.js';
 import { invalidOption } from '../../base/start-error.js';
 import { fromRequestJson, type TraceBatch, type TraceRecordJson } from '../../base/trace-json.js';
-import { formatTraceRecord } from '../../base/trace-record.js';
+import { formatTraceRecord, isFailure } from '../../base/trace-record.js';
 import { decodeValue } from '../../kubernetes/values/load.js';
 import { formatYaml } from '../../kubernetes/values/yaml.js';
 import { validateBody } from '../../lab/fields.js';
@@ -98,7 +98,7 @@ async function formatValues({ keys, revision }: TraceRecordJson): Promise<string
   return documents;
 }
 
-function colorOf({ code, rule }: TraceRecordJson): 'red' | 'yellow' | undefined {
-  if (code !== 0) return 'red';
+function colorOf({ method, code, rule }: TraceRecordJson): 'red' | 'yellow' | undefined {
+  if (isFailure(method, code)) return 'red';
   return rule === undefined ? undefined : 'yellow';
 }

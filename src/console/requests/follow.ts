@@ -4,6 +4,7 @@
  */
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { isFailure } from '../../base/trace-record.js';
 import type { TraceEvents } from '../../lab/responses.js';
 import { ApiError, listen } from '../lab/api.js';
 import { session } from '../lab/session.js';
@@ -73,7 +74,7 @@ export function useTrace(filters: Filters): void {
 function applyFilters(filters: Filters): void {
   const formatOthers = ({ failuresOnly, ...others }: Filters): string => formatQuery(others);
   const rows = formatOthers(filters) === formatOthers(listFilters.value) ? followedList.value.rows : [];
-  const kept = rows.filter(({ record }) => record?.code !== 0);
+  const kept = rows.filter(({ record }) => record == null || isFailure(record.method, record.code));
   stop();
   followedList.value = { ...EMPTY, rows: kept.filter(({ record }, at) => (record ?? kept[at + 1]?.record) != null) };
   listFilters.value = filters;

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { escapeLine } from '../../base/escape.js';
 import { plural } from '../../base/prose.js';
 import { fromRequestJson } from '../../base/trace-json.js';
-import { formatKeys } from '../../base/trace-record.js';
+import { formatKeys, isFailure } from '../../base/trace-record.js';
 import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { replaceRoute, route } from '../components/route.js';
@@ -165,10 +165,11 @@ class RequestRow extends Component<Row> {
         </tr>
       );
     }
-    const { startMs, kind, method, lease, member, error, succeeded, revision, rule, fault } = record;
+    const { startMs, kind, method, lease, member, code, error, succeeded, revision, rule, fault } = record;
     const { client = 'this process', proxy, user } = record;
     const keys = formatKeys(fromRequestJson(record)) || (lease === undefined ? '' : `lease ${lease}`);
     const success = succeeded === undefined ? 'OK' : `OK, ${succeeded ? 'then' : 'else'} branch`;
+    const outcome = error === undefined ? success : escapeLine(error);
     return (
       <tr>
         <td class="time">{TIME_FORMAT.format(startMs)}</td>
@@ -178,7 +179,7 @@ class RequestRow extends Component<Row> {
           <Values {...record} />
         </td>
         <td class="result">
-          {error === undefined ? success : <b class="failed">{escapeLine(error)}</b>}
+          {isFailure(method, code) ? <b class="failed">{outcome}</b> : outcome}
           {rule !== undefined && (
             <b class="injected">
               rule {rule}: {fault}

@@ -3,6 +3,7 @@
 import { Bag, type BagItem } from '../../base/bag.js';
 import { escapeBytes } from '../../base/escape.js';
 import { formatLeaseId } from '../../base/lease-id.js';
+import { isFailure } from '../../base/trace-record.js';
 import type { Clock } from '../../runtime/clock.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError } from '../../wire/errors.js';
@@ -180,9 +181,10 @@ export class Registry {
     this.observer?.onFinished(passage, status);
     // The response to the keep-alive of a lost lease has a TTL of 0, which etcd's clients report as this error.
     const failure = status ?? (passage.response?.isLeaseGone === true ? LEASE_NOT_FOUND : undefined);
+    const hasFailed = failure !== undefined && isFailure(passage.request.method, failure.grpcCode);
     let record: TraceRecord | undefined;
     for (const trace of this.traces) {
-      if (!trace.accepts(passage.request, passage.origin.proxy, failure !== undefined)) continue;
+      if (!trace.accepts(passage.request, passage.origin.proxy, hasFailed)) continue;
       record ??= this.#createRecord(passage, failure);
       trace.add(record);
     }

@@ -152,7 +152,8 @@ export interface TraceOptions extends RequestMatcher {
    */
   readonly keepAlives?: boolean | undefined;
   /**
-   * Records only what has failed, including each keep-alive of a lease that no longer exists.
+   * Records only what has failed, including each keep-alive of a lease that no longer exists. A client's cancellation
+   * of a stream, or of its wait for a lock or leadership, is not a failure.
    *
    * @default false
    */

@@ -6,7 +6,7 @@
  * the calls since it last entered the table.
  */
 import { selectBusiest, type TopGrouping, type TopRow } from '../../base/top-sample.js';
-import type { RequestKey, RequestMethod, TraceRecord } from '../../base/trace-record.js';
+import { isFailure, type RequestKey, type RequestMethod, type TraceRecord } from '../../base/trace-record.js';
 import { findKeyId, findPrefixId, formatClient, formatKeyId } from './groups.js';
 
 const ROWS_MAX = 4_000;
@@ -110,7 +110,7 @@ export class RequestTable {
       row.buckets.set(bucket, (row.buckets.get(bucket) ?? 0) + 1);
     }
     row.calls += 1;
-    if (code !== 0) row.errors += 1;
+    if (isFailure(row.method, code)) row.errors += 1;
     row.keysRead += keysRead;
     row.bytes += requestBytes + responseBytes;
     row.totalMs += durationMs;

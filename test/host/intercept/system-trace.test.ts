@@ -263,3 +263,28 @@ test('a record has the limit, sort and sizes of a range, also of a transaction, 
   );
   assert.match(format(records[0]!), / sized\/\* limit 1 by modRevision descending \(1 of 3 keys, 1,000,\d+ bytes\) /);
 });
+
+test('a trace of failures has a canceled put, but not the canceled renewal of a released lease', async () => {
+  const all = cluster.trace({ keepAlives: true });
+  const failures = cluster.trace({ failuresOnly: true });
+  const gate = cluster.inject({ method: ['LeaseKeepAlive', 'Put'], hold: true, times: 2 });
+  const lease = await client.lease({ ttlSeconds: 600 });
+  await gate.next();
+  lease.release();
+  const abort = new AbortController();
+  const put = client.put('canceled', '', { signal: abort.signal });
+  await gate.next();
+  abort.abort();
+  await assert.rejects(put);
+  const records = await take(all[Symbol.asyncIterator](), 3);
+  all.stop();
+  assert.deepEqual(records.map(({ method, error }) => [method, error]).sort(), [
+    ['LeaseGrant', undefined],
+    ['LeaseKeepAlive', 'context canceled'],
+    ['Put', 'context canceled'],
+  ]);
+  assert.deepEqual(
+    failures.stop().map(({ method }) => method),
+    ['Put'],
+  );
+});

@@ -5,6 +5,7 @@ import type { TopGrouping } from '../../../src/base/top-sample.js';
 import type { RequestKey, TraceRecord } from '../../../src/base/trace-record.js';
 import { copyKey } from '../../../src/host/intercept/request.js';
 import { RequestTable } from '../../../src/host/top/request-table.js';
+import { GrpcCode } from '../../../src/wire/errors.js';
 
 function toKey(operation: RequestKey['operation'], key: string, rangeEnd = ''): RequestKey {
   return copyKey(operation, Buffer.from(key), Buffer.from(rangeEnd));
@@ -82,3 +83,20 @@ test('a full table keeps a rare, slow request and a key that becomes hot late, a
   // The key may lose the calls before one eviction, which follows at most 4,000 new rows.
   assert.ok((busiest[0]?.calls ?? 0) >= 80, `${busiest[0]?.calls} of 100 calls`);
 });
+
+for (const [method, code, errors] of [
+  ['Watch', 'Canceled', 0],
+  ['LeaseKeepAlive', 'Canceled', 0],
+  ['Observe', 'Canceled', 0],
+  ['Lock', 'Canceled', 0],
+  ['Campaign', 'Canceled', 0],
+  ['Range', 'Canceled', 1],
+  ['Lock', 'DeadlineExceeded', 1],
+  ['Watch', 'OutOfRange', 1],
+  ['LeaseKeepAlive', 'NotFound', 1],
+] as const) {
+  test(`a ${method} that ends with ${code} counts as a call and as ${errors === 0 ? 'no' : 'an'} error`, () => {
+    const [row] = summarize('key', [toRecord([], { method, code: GrpcCode[code] })]);
+    assert.deepEqual([row?.calls, row?.errors], [1, errors]);
+  });
+}

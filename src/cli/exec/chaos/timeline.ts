@@ -1,5 +1,5 @@
 /** Formats the faults of a chaos run and the requests around them, for a command that has failed. */
-import { formatSeconds, formatTraceRecord, type TraceRecord } from '../../../base/trace-record.js';
+import { formatSeconds, formatTraceRecord, isFailure, type TraceRecord } from '../../../base/trace-record.js';
 
 /** The beginning or the end of a fault. */
 export interface Note {
@@ -34,7 +34,7 @@ export function formatTimeline(notes: readonly Note[], records: readonly TraceRe
       const atMs = record.startMs + Math.floor(record.durationMs);
       // The proxy and the rules are kvorum's own; the notes describe their effects.
       const line = formatTraceRecord({ ...record, startMs: atMs, proxy: undefined, rule: undefined }, originMs);
-      return { atMs, line, isNotable: record.code !== 0 || record.durationMs >= SLOW_MS };
+      return { atMs, line, isNotable: isFailure(record.method, record.code) || record.durationMs >= SLOW_MS };
     }),
   ].sort((a, b) => a.atMs - b.atMs);
   const isShown = (at: number): boolean =>
