@@ -151,6 +151,8 @@ export class Lease implements AsyncDisposable {
   readonly #context: LeaseContext;
   readonly #lost = new AbortController();
   #isKeptAlive = true;
+  /** Whether the server has confirmed a revocation. Another one would fail, as with `await using` after `revoke()`. */
+  #isRevoked = false;
   #validity: Readonly<LeaseValidity> | undefined;
 
   private constructor(context: LeaseContext, grant: LeaseGrant) {
@@ -269,13 +271,16 @@ export class Lease implements AsyncDisposable {
 
   async #revoke(options: CallOptions | undefined): Promise<void> {
     checkOptions(options, CALL_OPTIONS);
+    if (this.#isRevoked) return;
     const wasKeptAlive = this.#isKeptAlive;
     if (wasKeptAlive) this.#context.keeper.drop(this.id);
     this.#markLost('it was revoked');
     try {
       await revokeLease(this.#context.channel, this.id, options, this.#context.lockName);
+      this.#isRevoked = true;
     } catch (error) {
-      if (error instanceof EtcdError && error.code === GrpcCode.NotFound) return;
+      this.#isRevoked ||= error instanceof EtcdError && error.code === GrpcCode.NotFound;
+      if (this.#isRevoked) return;
       // The lease may still exist, and must then expire.
       if (wasKeptAlive) this.#context.keeper.release(this.id);
       throw error;

@@ -288,3 +288,15 @@ test('a trace of failures has a canceled put, but not the canceled renewal of a 
     ['Put'],
   );
 });
+
+test('a lease that is disposed after its revocation is not revoked again', async () => {
+  using trace = cluster.trace({ method: 'LeaseRevoke' });
+  {
+    await using lease = await client.lease({ ttlSeconds: 600 });
+    await lease.revoke();
+  }
+  assert.deepEqual(
+    trace.read().map(({ code }) => code),
+    [0],
+  );
+});
