@@ -7,6 +7,9 @@ export type TopGrouping = (typeof TOP_GROUPINGS)[number];
 /** The limits of a sample's duration. */
 export const TOP_SECONDS = { min: 0.1, max: 3_600 } as const;
 
+/** The limits of `--depth`. */
+export const TOP_DEPTH = { min: 1, max: 64 } as const;
+
 /** The calls of one method for one prefix, key or client. */
 export interface TopRow {
   /** The prefix, key or client. It is empty for requests without keys. */
@@ -45,6 +48,8 @@ export interface TopClient {
 
 export interface TopSample {
   readonly by: TopGrouping;
+  /** Number of segments by which keys are grouped; absent for the default prefixes. */
+  readonly depth?: number | undefined;
   readonly seconds: number;
   /** Number of all calls. A call with keys in several groups counts once here, and once in each of their rows. */
   readonly calls: number;

@@ -56,6 +56,20 @@ test('top shows a hot key, a large range, and the watches and leases from before
   assert.match(space, /never compacted/);
 });
 
+test('top --depth groups the requests and the watches by their first segments', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  for (const key of ['flags/a/on', 'flags/b/on', 'other']) await client.watch(key).created;
+  const flags = ['--endpoints', cluster.endpoints.join(), '--depth', '1'];
+  const { depth, rows, clients } = await sample(t, flags, () =>
+    Promise.all([client.get('audit/a/ann'), client.get('audit/b/bob')]),
+  );
+  assert.deepEqual([depth, rows.map(({ group }) => group), clients[0]?.mostWatched], [1, ['audit/'], 'flags/']);
+  const { code, stderr } = await runKvorum(['top', ...flags, '--by', 'key']);
+  assert.notEqual(code, 0);
+  assert.match(stderr, /--depth cannot be used with --by key/);
+});
+
 test('top shows only what its user may read, and needs a login', async t => {
   const cluster = await startTestCluster(t, { members: 1, bcryptCost: 4 });
   const client = cluster.client();

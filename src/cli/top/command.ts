@@ -2,7 +2,7 @@
 import { utf8Encode } from '../../base/bytes.js';
 import { escapeJson } from '../../base/escape.js';
 import { invalidOption } from '../../base/start-error.js';
-import { TOP_GROUPINGS, TOP_SECONDS, type TopSample } from '../../base/top-sample.js';
+import { TOP_DEPTH, TOP_GROUPINGS, TOP_SECONDS, type TopSample } from '../../base/top-sample.js';
 import { describeSpace } from '../../lab/space.js';
 import { TOP } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
@@ -25,6 +25,7 @@ const NO_SCREEN = { rows: Number.POSITIVE_INFINITY, columns: Number.POSITIVE_INF
 
 const flags = {
   by: { kind: 'text', placeholder: 'GROUP', choices: TOP_GROUPINGS, default: 'prefix', help: 'prefix, key or client' },
+  depth: { kind: 'integer', ...TOP_DEPTH, help: 'group keys by their first N segments' },
   prefix: {
     kind: 'text',
     placeholder: 'PREFIX',
@@ -47,7 +48,12 @@ const help: HelpText = {
   about:
     'Shows the busiest keys or clients of a running kvorum cluster, the watches and leases of each client, and why ' +
     `the store is large. On a terminal, it redraws every ${REDRAW_SECONDS} seconds until Ctrl-C.`,
-  examples: ['kvorum top', 'kvorum top --by key --prefix jobs/', 'kvorum top --by client --seconds 10 --json'],
+  examples: [
+    'kvorum top',
+    'kvorum top --depth 2',
+    'kvorum top --by key --prefix jobs/',
+    'kvorum top --by client --seconds 10 --json',
+  ],
   groups: { Flags: flags },
   rest: { 'TLS and authentication': accessFlags },
 };
@@ -57,10 +63,12 @@ export async function topCommand(args: readonly string[], print: Printer): Promi
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
   if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`top takes only flags, got ${words[0]}; use --prefix`);
+  const { by, depth = 0 } = values;
+  if (depth > 0 && by !== 'prefix') throw invalidOption(`--depth cannot be used with --by ${by}; omit one of them`);
   const redraws =
     print.isTerminal === true && values.seconds === undefined && !values.json && process.env.TERM !== 'dumb';
   const seconds = values.seconds ?? (redraws ? REDRAW_SECONDS : SAMPLE_SECONDS);
-  const options = { by: values.by, prefix: utf8Encode(values.prefix), interval_ms: Math.round(1_000 * seconds) };
+  const options = { by, depth, prefix: utf8Encode(values.prefix), interval_ms: Math.round(1_000 * seconds) };
   const target = await findTarget(values, process.env);
   const paint = createPaint(print.isTerminal === true);
   const store = new StoreMonitor(target);

@@ -33,13 +33,13 @@ export async function* followTop(
   reader: TraceReader,
   signal: AbortSignal,
 ): AsyncGenerator<TopSample | undefined, void> {
-  const { by, prefix, intervalMs } = parseRequest(request);
+  const { by, depth, prefix, intervalMs } = parseRequest(request);
   await reader.access.require({ prefix });
   let before = await readClients(interceptor, reader, signal);
   const trace = interceptor.trace({ prefix, keepAlives: true, limit: UNREAD_RECORDS_MAX });
   try {
     let startMs = realClock.nowMs();
-    let table = new RequestTable(by);
+    let table = new RequestTable(by, depth);
     let dropped = 0;
     yield undefined;
     for await (const poll of pollTrace(trace, reader.access, signal, BUSY_POLL_INTERVAL_MS)) {
@@ -48,10 +48,11 @@ export async function* followTop(
       if (poll.atMs - startMs < intervalMs) continue;
       const seconds = (poll.atMs - startMs) / 1_000;
       const now = await readClients(interceptor, reader, signal);
-      const clients = summarizeClients(before.counts, now.counts, CLIENTS_MAX);
+      const clients = summarizeClients(before.counts, now.counts, CLIENTS_MAX, depth);
       const { leasesError } = now;
       yield {
         by,
+        depth,
         seconds,
         calls: table.calls,
         dropped,
@@ -61,7 +62,7 @@ export async function* followTop(
       };
       before = now;
       startMs = poll.atMs;
-      table = new RequestTable(by);
+      table = new RequestTable(by, depth);
       dropped = 0;
     }
   } finally {
@@ -69,7 +70,7 @@ export async function* followTop(
   }
 }
 
-function parseRequest({ by, prefix, interval_ms: intervalMs }: Message<'kvorumpb.TopRequest'>) {
+function parseRequest({ by, depth, prefix, interval_ms: intervalMs }: Message<'kvorumpb.TopRequest'>) {
   if (!TOP_GROUPINGS.includes(by as TopGrouping)) {
     throw invalidOption(`unknown grouping '${escapeLine(by.slice(0, 40))}'; use one of ${TOP_GROUPINGS.join(', ')}`);
   }
@@ -77,7 +78,12 @@ function parseRequest({ by, prefix, interval_ms: intervalMs }: Message<'kvorumpb
   if (intervalMs < 1_000 * min || intervalMs > 1_000 * max) {
     throw invalidOption(`the interval must be from ${min} to ${max} seconds, not ${intervalMs / 1_000}`);
   }
-  return { by: by as TopGrouping, prefix: prefix.length > 0 ? prefix : undefined, intervalMs };
+  return {
+    by: by as TopGrouping,
+    depth: depth || undefined,
+    prefix: prefix.length > 0 ? prefix : undefined,
+    intervalMs,
+  };
 }
 
 /** Counts the watches and leases that the reader may see. */

@@ -42,7 +42,7 @@ export function countByClient(
 }
 
 /** Returns the `count` clients that have the most watches and leases `now`, and the number of all. */
-export function summarizeClients(before: ClientCounts, now: ClientCounts, count: number) {
+export function summarizeClients(before: ClientCounts, now: ClientCounts, count: number, depth: number | undefined) {
   const sizeOf = (groups: ClientCounts['leases'], client: string): number => groups?.get(client)?.length ?? 0;
   const sum = (client: string): number => sizeOf(now.watches, client) + sizeOf(now.leases, client);
   const all = [...new Set([...now.watches.keys(), ...(now.leases?.keys() ?? [])])];
@@ -56,20 +56,20 @@ export function summarizeClients(before: ClientCounts, now: ClientCounts, count:
         watchesChange: sizeOf(now.watches, client) - sizeOf(before.watches, client),
         leases: now.leases ? sizeOf(now.leases, client) : null,
         leasesChange: now.leases && before.leases ? sizeOf(now.leases, client) - sizeOf(before.leases, client) : null,
-        mostWatched: findMostWatched(now.watches.get(client) ?? []),
+        mostWatched: findMostWatched(now.watches.get(client) ?? [], depth),
       }),
     );
   return { clients, clientCount: all.length };
 }
 
-/** Returns the most frequent prefix, or its key or range if all of its watches have the same. */
-function findMostWatched(ranges: readonly RequestKey[]): string | null {
-  const [most] = [...groupBy(ranges, findPrefixId, findKeyId)].sort(
+/** Returns the most frequent prefix, or without a depth its key or range if all of its watches have the same. */
+function findMostWatched(ranges: readonly RequestKey[], depth: number | undefined): string | null {
+  const [most] = [...groupBy(ranges, range => findPrefixId(range, depth), findKeyId)].sort(
     ([, left], [, right]) => right.length - left.length,
   );
   if (most === undefined) return null;
   const [prefix, ids] = most;
-  return formatKeyId(ids.every(id => id === ids[0]) ? (ids[0] as string) : prefix);
+  return formatKeyId(depth === undefined && ids.every(id => id === ids[0]) ? (ids[0] as string) : prefix);
 }
 
 function groupBy<Item, Value>(

@@ -1,8 +1,8 @@
 /**
  * Names the group of a key or a client. Pure. The id of a key's group is a byte string, which costs less than its label.
  *
- * A prefix ends with the key's last slash, and has an asterisk for each id in it. Without a slash, it ends before the
- * first digit.
+ * A prefix ends with the key's last slash, and has an asterisk for each segment with a digit, since ids and times in any
+ * format have one. Without a slash, it ends before the first digit. With a depth, it is the key's first segments, as they are.
  */
 import { fromByteString, toByteString } from '../../base/byte-string.js';
 import { EMPTY_BYTES, isOpenEnded } from '../../base/bytes.js';
@@ -13,8 +13,7 @@ import type { Origin } from '../intercept/registry.js';
 /** Keys that differ only after this many bytes are in the same group. */
 const KEY_BYTES_MAX = 128;
 const NAME_LENGTH_MAX = 64;
-/** A part of a path that is a number, or that has eight or more hexadecimal digits and dashes, as a UUID does. */
-const ID_SEGMENT = /(?<![^/])(?:\d+|(?=[a-f-]*\d)[\da-f-]{8,})(?=\/)/gi;
+const SEGMENT_WITH_DIGIT = /(?<![^/])[^/\d]*\d[^/]*/g;
 /** Separates the ends of a range in an id. It is not a byte. */
 const RANGE_SEPARATOR = '\u0100';
 
@@ -24,11 +23,21 @@ export function findKeyId({ key, rangeEnd }: RequestKey): string {
 }
 
 /** Returns the id of the prefix of a key, or of the first key of a range. */
-export function findPrefixId({ key, rangeEnd }: RequestKey): string {
+export function findPrefixId(range: RequestKey, depth: number | undefined): string {
+  if (depth !== undefined) return findSegmentsId(range, depth);
+  const { key, rangeEnd } = range;
   if (isOpenEnded(key) && rangeEnd.length > 0) return '*';
   const text = readHead(key);
   const end = text.lastIndexOf('/') + 1;
-  return end === 0 ? text.replace(/\d.*/s, '*') : text.slice(0, end).replace(ID_SEGMENT, '*');
+  return end === 0 ? text.replace(/\d.*/s, '*') : text.slice(0, end).replace(SEGMENT_WITH_DIGIT, '*');
+}
+
+/** Cuts a key after `depth` slashes, not counting a leading one. A key or range with fewer is its own group. */
+function findSegmentsId(range: RequestKey, depth: number): string {
+  const text = readHead(range.key);
+  let slash = 0;
+  for (let left = depth; left > 0 && slash !== -1; left--) slash = text.indexOf('/', slash + 1);
+  return slash === -1 ? findKeyId(range) : text.slice(0, slash + 1);
 }
 
 /** Returns the label of a key's or a prefix's id, which is safe to print. */

@@ -19,7 +19,7 @@ interface Row {
   readonly id: string;
   readonly method: RequestMethod;
   readonly initialRank: number;
-  /** The one key that all calls of a prefix have named, if there is one. */
+  /** The one key that all calls of a prefix have named, if there is one and the table has no depth. */
   onlyKey: string | undefined;
   /** The numbers of the last call that the row has counted, and of the last one that has compared a key of it. */
   lastCall: number;
@@ -40,12 +40,14 @@ export class RequestTable {
   /** Number of records that were added. */
   calls = 0;
   readonly #by: TopGrouping;
+  readonly #depth: number | undefined;
   readonly #rowsByMethod = new Map<RequestMethod, Map<string, Row>>();
   #size = 0;
   #evictedRank = 0;
 
-  constructor(by: TopGrouping) {
+  constructor(by: TopGrouping, depth?: number) {
     this.#by = by;
+    this.#depth = depth;
   }
 
   /** Counts a call once in each of its groups. */
@@ -78,7 +80,8 @@ export class RequestTable {
 
   #findKeyRow(method: RequestMethod, key: RequestKey): Row {
     if (this.#by === 'key') return this.#findRow(method, findKeyId(key));
-    const row = this.#findRow(method, findPrefixId(key));
+    const row = this.#findRow(method, findPrefixId(key, this.#depth));
+    if (this.#depth !== undefined) return row;
     if (row.calls === 0) row.onlyKey = key.rangeEnd.length === 0 ? findKeyId(key) : undefined;
     else if (row.onlyKey !== undefined && row.onlyKey !== findKeyId(key)) row.onlyKey = undefined;
     return row;

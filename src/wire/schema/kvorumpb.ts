@@ -75,7 +75,8 @@ export const kvorumpb = {
   /** A TraceBatch (base/trace-json.ts). */
   'kvorumpb.TraceResponse': { json: [1, 'string'] },
   /** `by` is a TopGrouping (base/top-sample.ts). An empty prefix selects all requests. */
-  'kvorumpb.TopRequest': { by: [1, 'string'], prefix: [2, 'bytes'], interval_ms: [3, 'uint32'] },
+  /** A `depth` of 0 means none. */
+  'kvorumpb.TopRequest': { by: [1, 'string'], prefix: [2, 'bytes'], interval_ms: [3, 'uint32'], depth: [4, 'uint32'] },
   /** A TopSample (base/top-sample.ts). The first message is empty, and marks the start of the first sample. */
   'kvorumpb.TopResponse': { json: [1, 'string'] },
   'kvorumpb.ForkMember': { id: [1, 'uint64'], directory: [2, 'string'] },

@@ -15,8 +15,8 @@ function toRecord(keys: RequestKey[], fields: Partial<TraceRecord> = {}): TraceR
   return { method: 'Put', keys, code: 0, durationMs: 1, ...fields } as TraceRecord;
 }
 
-function summarize(by: TopGrouping, records: readonly TraceRecord[], count = 100) {
-  const table = new RequestTable(by);
+function summarize(by: TopGrouping, records: readonly TraceRecord[], count = 100, depth?: number) {
+  const table = new RequestTable(by, depth);
   for (const record of records) table.add(record);
   return table.summarize(2, count).rows;
 }
@@ -27,7 +27,8 @@ for (const [keys, group] of [
   [['jobs/1', 'jobs/2'], 'jobs/'],
   [['stats/done', 'stats/done'], 'stats/done'],
   [['jobs/1/2/state', 'jobs/33/4/state'], 'jobs/*/*/'],
-  [['/v1/0b9f3a52-77c1/a', '/v1/deadbee5/b'], '/v1/*/'],
+  [['/api/0b9f3a52-77c1/a', '/api/deadbee5/b'], '/api/*/'],
+  [['audit/2026-01-09T12:00:00Z/a', 'audit/01ARZ3NDEKTSV4RRFFQ69G5FAV/b'], 'audit/*/'],
   [['job1', 'job2\n'], 'job*'],
   [['\x1b[2J/a', '\x1b[2J/b'], '\\x1b[2J/'],
 ] as const) {
@@ -39,6 +40,27 @@ for (const [keys, group] of [
     assert.deepEqual(
       rows.map(row => [row.group, row.calls]),
       [[group, 2]],
+    );
+  });
+}
+
+for (const [key, rangeEnd, ...groups] of [
+  ['audit/17/ann', '', 'audit/', 'audit/17/'],
+  ['/registry/pods/default/db', '', '/registry/', '/registry/pods/'],
+  ['jobs/17', '', 'jobs/', 'jobs/17'],
+  ['job17', '', 'job17', 'job17'],
+  ['/', '', '/', '/'],
+  ['a//b', '', 'a/', 'a//'],
+  ['jobs/', 'jobs0', 'jobs/', 'jobs/*'],
+  ['a/1', 'z', 'a/', 'a/1..z'],
+  ['\0', '\0', '*', '*'],
+  ['\xff/\x1b/a', '', '\\xff/', '\\xff/\\x1b/'],
+] as const) {
+  test(`with a depth of 1 and 2, ${JSON.stringify([key, rangeEnd])} is in the rows ${groups.join(' and ')}`, () => {
+    const record = toRecord([copyKey('get', Buffer.from(key, 'latin1'), Buffer.from(rangeEnd))]);
+    assert.deepEqual(
+      [1, 2].map(depth => summarize('prefix', [record], 1, depth)[0]?.group),
+      groups,
     );
   });
 }
