@@ -61,6 +61,11 @@ export interface RequestInfo {
    * a unix socket, and undefined for a client without a connection, such as `cluster.client()`.
    */
   readonly client: string | undefined;
+  /**
+   * The `name` that the client has passed to `connect()`, escaped like {@link RequestInfo.key}; undefined without one. The
+   * server does not verify it.
+   */
+  readonly clientName?: string | undefined;
   /** The name of the proxy that the client uses; undefined if it connects directly. */
   readonly proxy: string | undefined;
   /** The user of the client's token or certificate; undefined for an anonymous client and for `cluster.client()`. */
@@ -150,6 +155,7 @@ export function formatTraceRecord(record: TraceRecord | PendingRequest, originMs
   const { startMs, client, proxy, user, member, lease, revision, succeeded, durationMs, rule, fault } = record;
   const words = [
     originMs === undefined ? new Date(startMs).toISOString().slice(11, 23) : formatSeconds(startMs - originMs),
+    record.clientName,
     client,
     proxy,
     user === undefined ? member : `${truncate(user)}@${member}`,

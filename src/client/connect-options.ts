@@ -1,5 +1,6 @@
 /** The options of `connect()` and their validation. */
 
+import { utf8Encode } from '../base/bytes.js';
 import { optionRules } from '../runtime/option-rules.js';
 import {
   BOOLEAN,
@@ -13,6 +14,7 @@ import {
   STRING,
   UNCHECKED,
 } from '../runtime/value-rules.js';
+import { CLIENT_NAME_BYTES_MAX } from '../wire/request-hints.js';
 import { checkOptions, invalidOption } from './arguments.js';
 
 /** The TLS settings of a client. Certificates and keys are PEM, as a string or as bytes. */
@@ -33,6 +35,11 @@ export interface TlsOptions {
 export interface ConnectOptions {
   /** `host:port`, `http://host:port`, `https://host:port` or `unix:///path`. The first reachable one is used. */
   readonly endpoints: string | readonly string[];
+  /**
+   * A name that kvorum shows next to the client's address, in `kvorum top`, traces and the log of slow requests. It has
+   * 1 to 128 bytes of UTF-8, and need not be unique. etcd ignores it.
+   */
+  readonly name?: string | undefined;
   /**
    * Enables TLS for all endpoints except those with `http://` or `unix://`. If an endpoint has `https://` or `unixs://`,
    * the default is `{}`.
@@ -86,6 +93,15 @@ const ENDPOINTS: Rule = value => {
   return `at index ${invalid} ${mustBe('a string such as host:port', value[invalid], advice)}`;
 };
 
+const NAME: Rule = value => {
+  if (typeof value !== 'string') return STRING(value);
+  if (value === '') return 'is empty; omit it for no name';
+  if (!value.isWellFormed()) return 'has a lone surrogate, which UTF-8 cannot encode; call toWellFormed() on it';
+  const { length } = utf8Encode(value);
+  if (length <= CLIENT_NAME_BYTES_MAX) return undefined;
+  return `must be at most ${CLIENT_NAME_BYTES_MAX} bytes of UTF-8, not ${length}; shorten it`;
+};
+
 const PEM: Rule = value => {
   if (!isBytes(value)) return mustBe('PEM as a string or Uint8Array', value);
   const isPem = typeof value !== 'string' || value === '' || value.includes('-----BEGIN');
@@ -94,6 +110,7 @@ const PEM: Rule = value => {
 
 const CONNECT_OPTIONS = optionRules<InternalConnectOptions>({
   endpoints: ENDPOINTS,
+  name: NAME,
   tls: UNCHECKED,
   username: STRING,
   password: STRING,

@@ -1,10 +1,10 @@
-/** Describes the faults of proxies and rules in words, for terminals and the console. This module is pure. */
+/** Describes clients, and the faults of proxies and rules, in words, for terminals and the console. This module is pure. */
 import { escapeBytes } from '../base/escape.js';
 import { readField } from '../base/json-bytes.js';
 import { formatList, plural } from '../base/prose.js';
 import { fromRequestJson } from '../base/trace-json.js';
 import { formatKeys } from '../base/trace-record.js';
-import type { HeldRequestInfo, ProxyState, RuleInfo, RuleState } from './responses.js';
+import type { HeldRequestInfo, ProxyState, RuleInfo, RuleState, Watcher } from './responses.js';
 
 /** Above this number, a sentence counts the proxies or rules instead of naming them. */
 const NAMED_MAX = 2;
@@ -57,6 +57,11 @@ export function describeHeldRequest(request: HeldRequestInfo): string {
   const keys = isRedacted ? '(keys hidden)' : formatKeys(fromRequestJson(request));
   const words = [kind === 'event' ? 'Watch event' : method, keys, proxy === undefined ? '' : `through ${proxy}`];
   return words.filter(word => word !== '').join(' ');
+}
+
+/** Returns the name of a watcher's client, if it has one, and its proxy or else its address. */
+export function describeWatcherClient({ client, clientName, proxy }: Watcher): string {
+  return clientName === undefined ? (proxy ?? client) : `${clientName} ${proxy ?? client}`;
 }
 
 function describeKeys({ key, key64, prefix, prefix64 }: Partial<RuleInfo>): string {

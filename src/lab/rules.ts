@@ -202,7 +202,14 @@ async function describeRule(rule: Rule, access: ReadAccess): Promise<RuleInfo> {
 }
 
 function describeHeld(rule: Rule, { pending, release, ...request }: HeldRequest, isReadable: boolean): HeldRequestInfo {
-  const hidden = { key: undefined, keys: [], lease: undefined, client: undefined, user: undefined };
+  const hidden = {
+    key: undefined,
+    keys: [],
+    lease: undefined,
+    client: undefined,
+    clientName: undefined,
+    user: undefined,
+  };
   const visible = isReadable ? request : { ...request, ...hidden };
   return { rule: rule.id, ...toRequestJson(visible), isRedacted: !isReadable };
 }

@@ -61,7 +61,16 @@ function countPreceding(lists: readonly WatcherList[], count: number): number[] 
 
 function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView): Watcher {
   const { streamId, startRevision, revision, behind } = view;
-  const peer = handle.port.peerOf(streamId);
+  const { peer, clientName } = handle.port.clientOf(streamId);
   const client = peer === undefined || peer.local !== undefined ? 'this process' : formatPeerAddress(peer);
-  return { client, proxy: peer?.proxy?.name, member: name, ...encodeRange(view), startRevision, revision, behind };
+  return {
+    client,
+    clientName,
+    proxy: peer?.proxy?.name,
+    member: name,
+    ...encodeRange(view),
+    startRevision,
+    revision,
+    behind,
+  };
 }

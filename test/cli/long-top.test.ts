@@ -20,7 +20,7 @@ async function sample(t: TestContext, flags: readonly string[], work: () => Prom
 
 test('top shows a hot key, a large range, and the watches and leases from before its start', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
-  using client = connect({ endpoints: cluster.endpoints });
+  using client = connect({ endpoints: cluster.endpoints, name: 'api' });
   for (const id of [1, 2, 3]) {
     await client.put(`jobs/${id}`, 'new');
     await client.watch(`results/${id}`).created;
@@ -48,7 +48,7 @@ test('top shows a hot key, a large range, and the watches and leases from before
       mostWatched,
     ]),
     [
-      ['127.0.0.1', 3, 2, 'results/'],
+      ['api 127.0.0.1', 3, 2, 'results/'],
       ['in process', 0, 1, null],
       ['unknown', 0, 1, null],
     ],
@@ -110,10 +110,12 @@ test('top continues at another member when its member is killed, and fails when 
   assert.equal(await top.waitForExit(), 1);
 });
 
-test('top says that it needs kvorum, if the server is etcd', async t => {
+test('with etcd, a named client works, and top says that it needs kvorum', async t => {
   if ((await requireEtcd(t)) === undefined) return;
   const etcd = await startEtcd({ members: 1 });
   t.after(() => etcd.stop());
+  using client = connect({ endpoints: etcd.endpoints, name: '旗\n' });
+  await (await client.lock('job')).unlock();
   const { code, stderr } = await runKvorum(['top', '--endpoints', etcd.endpoints.join()]);
   assert.equal(code, 1);
   assert.match(stderr, /^kvorum: .* must be kvorum, not etcd.*\n$/);

@@ -91,6 +91,20 @@ test('a request carries its timeout, hints and leader requirement as metadata', 
   assert.equal(session.streams[1]?.headers.hasleader, 'true');
 });
 
+test('a request carries the name of its client, which has 1 to 128 bytes of UTF-8', async t => {
+  const name = 'é'.repeat(64);
+  const { stream } = await start(t, { name }).put();
+  assert.equal(stream.headers['kvorum-client-name-bin'], Buffer.from(name).toString('base64'));
+  for (const [invalid, message] of [
+    [`${name}a`, /name must be at most 128 bytes of UTF-8, not 129/],
+    ['', /name is empty/],
+    ['\ud83d', /name has a lone surrogate/],
+    [7, /name must be a string/],
+  ] as const) {
+    assert.throws(() => start(t, { name: invalid as string }), { name: 'TypeError', message });
+  }
+});
+
 test('an expired call, an unknown method and a message above the limit are not sent', async t => {
   const { channel, put, advance } = start(t, { messageLimits: { sendBytes: 1, receiveBytes: 1 } });
   const { code, session, stream } = await put({}, 2);

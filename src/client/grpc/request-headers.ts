@@ -1,6 +1,8 @@
 /** The headers of a connection's calls. All fields that calls share are in constant sets, which are encoded only once. */
 import { HeaderSet } from '../../http2/hpack/encoder.js';
 import {
+  CLIENT_NAME_METADATA,
+  encodeClientName,
   encodeLockName,
   INTERNAL_METADATA,
   LOCK_NAME_METADATA,
@@ -24,6 +26,7 @@ export interface Origin {
   readonly isSecure: boolean;
   readonly authority: string;
   readonly isInternal?: boolean | undefined;
+  readonly clientName?: string | undefined;
 }
 
 /** `grpc-timeout` has at most eight digits. */
@@ -62,6 +65,7 @@ export class RequestHeaders {
   }
 
   #addPath(path: string): HeaderSet {
+    const { clientName } = this.#origin;
     const set = createConstantSet({
       ':method': 'POST',
       ':scheme': this.#origin.isSecure ? 'https' : 'http',
@@ -69,6 +73,7 @@ export class RequestHeaders {
       ':authority': this.#origin.authority,
       'content-type': 'application/grpc',
       te: 'trailers',
+      ...(clientName !== undefined && { [CLIENT_NAME_METADATA]: encodeClientName(clientName) }),
       ...(path === LEASE_GRANT_PATH && { [PROMPT_RENEWALS_METADATA]: 'true' }),
     });
     this.#byPath.set(path, set);

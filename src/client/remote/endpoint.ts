@@ -40,6 +40,7 @@ export class Endpoint {
   readonly #route: Route;
   readonly #messageLimits: MessageLimits | undefined;
   readonly #authority: string;
+  readonly #clientName: string | undefined;
   readonly #check: InternalConnectOptions['checkEndpoint'];
   /** The open connections, with their IP addresses. The least recently used is first. */
   readonly #connections = new Map<Connection, string>();
@@ -53,13 +54,14 @@ export class Endpoint {
   #pingIntervalMs = PING_INTERVAL_MS;
 
   /** Opens nothing. Throws a TypeError for an invalid address, certificate or key. */
-  constructor(text: string, { tls, checkEndpoint, messageLimits }: InternalConnectOptions, network: Network) {
+  constructor(text: string, { name, tls, checkEndpoint, messageLimits }: InternalConnectOptions, network: Network) {
     const address = parseAddress(text);
     const isSecure = address.isSecure ?? tls !== undefined;
     this.address = text;
     this.name = 'path' in address.target ? address.target.path : address.authority;
     this.#network = network;
     this.#messageLimits = messageLimits;
+    this.#clientName = name;
     this.#check = checkEndpoint;
     this.#route = {
       address,
@@ -139,6 +141,7 @@ export class Endpoint {
         isSecure: this.#route.tls !== undefined,
         authority: this.#authority,
         isInternal: this.#network.isInternal,
+        clientName: this.#clientName,
         messageLimits: this.#messageLimits,
         pingIntervalMs: this.#pingIntervalMs,
         onTooManyPings: () => {

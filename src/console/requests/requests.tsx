@@ -166,7 +166,7 @@ class RequestRow extends Component<Row> {
       );
     }
     const { startMs, kind, method, lease, member, code, error, succeeded, revision, rule, fault } = record;
-    const { client = 'this process', proxy, user } = record;
+    const { client = 'this process', clientName, proxy, user } = record;
     const keys = formatKeys(fromRequestJson(record)) || (lease === undefined ? '' : `lease ${lease}`);
     const success = succeeded === undefined ? 'OK' : `OK, ${succeeded ? 'then' : 'else'} branch`;
     const outcome = error === undefined ? success : escapeLine(error);
@@ -186,7 +186,7 @@ class RequestRow extends Component<Row> {
             </b>
           )}
         </td>
-        <td>{escapeLine([client, proxy, user].filter(part => part !== undefined).join(', '))}</td>
+        <td>{escapeLine([clientName, client, proxy, user].filter(part => part !== undefined).join(', '))}</td>
         <td>{member}</td>
         <td class="number">{formatCount(revision)}</td>
         <td class="number">{formatMs(record.durationMs)}</td>

@@ -2,6 +2,7 @@
 
 import { useSignal } from '@preact/signals';
 import { formatList, plural } from '../../base/prose.js';
+import { describeWatcherClient } from '../../lab/client-faults.js';
 import type { ClusterState, WatcherPage } from '../../lab/responses.js';
 import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
 import { formatCount } from '../format/numbers.js';
@@ -50,7 +51,7 @@ export function Watchers({ revision, members }: ClusterState) {
                   <td class="names">
                     <code>{formatRange(watcher)}</code>
                   </td>
-                  <td>{watcher.proxy ?? watcher.client}</td>
+                  <td>{describeWatcherClient(watcher)}</td>
                   <td>{watcher.member}</td>
                   <td class="number">{formatStart(watcher.startRevision, revision)}</td>
                   <td class="meter">

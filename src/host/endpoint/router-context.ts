@@ -1,7 +1,7 @@
 /** What a routed call needs of the host, and how rules, traces and logs identify its client. */
 import type { HostAuth } from '../auth/host-auth.js';
 import type { EncodedPrincipal } from '../auth/principals.js';
-import { type Call, formatPeerAddress } from '../grpc/call.js';
+import { type Call, formatPeerAddress, readClientName } from '../grpc/call.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import type { Origin } from '../intercept/registry.js';
 import type { MemberPort } from '../member/port.js';
@@ -22,15 +22,12 @@ export interface RouterContext {
 }
 
 /** Returns who has made a call, and to which member. */
-export function findOrigin(
-  { peer }: Call,
-  port: MemberPort,
-  principal: EncodedPrincipal,
-  context: RouterContext,
-): Origin {
+export function findOrigin(call: Call, port: MemberPort, principal: EncodedPrincipal, context: RouterContext): Origin {
+  const { peer } = call;
   return {
     member: context.interception?.memberName(port) ?? '',
     client: peer.local === undefined ? formatPeerAddress(peer) : undefined,
+    clientName: readClientName(call),
     proxy: peer.proxy?.name,
     user: context.auth.users?.userOf(principal),
   };

@@ -8,7 +8,15 @@ import { CreditReturn } from '../../transport/stream-credit.js';
 import { type EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import type { UndeliveredRevisions } from '../../wire/watch.js';
-import { type Call, type CallListener, failCall, isThirdParty, type Peer, requiresLeader } from '../grpc/call.js';
+import {
+  type Call,
+  type CallListener,
+  failCall,
+  isThirdParty,
+  type Peer,
+  readClientName,
+  requiresLeader,
+} from '../grpc/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 
 export class StreamCall implements CallListener, StreamWaiter {
@@ -28,6 +36,10 @@ export class StreamCall implements CallListener, StreamWaiter {
 
   get peer(): Peer {
     return this.#call.peer;
+  }
+
+  get clientName(): string | undefined {
+    return readClientName(this.#call);
   }
 
   isStalled(): boolean {

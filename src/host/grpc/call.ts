@@ -9,8 +9,9 @@
  * of them must still be called when the work for the call has stopped. Until then the call counts as one of its
  * connection's concurrent calls. A client that opens and resets calls can thus cause no more work than one that waits.
  */
+import { escapeBytes } from '../../base/escape.js';
 import { type EtcdErrorCode, etcdError } from '../../wire/errors.js';
-import { PROMPT_RENEWALS_METADATA } from '../../wire/request-hints.js';
+import { CLIENT_NAME_BYTES_MAX, CLIENT_NAME_METADATA, PROMPT_RENEWALS_METADATA } from '../../wire/request-hints.js';
 import type { UndeliveredRevisions } from '../../wire/watch.js';
 
 /** Reasons why a call ends other than by its service's response. */
@@ -171,4 +172,10 @@ export function isThirdParty({ peer, metadata }: Call): boolean {
 /** etcd's metadata `hasleader`: the client prefers an error to waiting for an election. */
 export function requiresLeader(call: Call): boolean {
   return call.metadata.get('hasleader') === 'true';
+}
+
+/** Returns the name that the client has sent, if any. A client can send any bytes, so the name is cut and escaped. */
+export function readClientName({ metadata }: Call): string | undefined {
+  const name = metadata.getBytes(CLIENT_NAME_METADATA);
+  return name?.length ? escapeBytes(name.subarray(0, CLIENT_NAME_BYTES_MAX)) : undefined;
 }

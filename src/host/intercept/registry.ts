@@ -20,6 +20,8 @@ export interface Origin {
   readonly member: string;
   /** The client's address; undefined if the client is in this process and has no connection. */
   readonly client: string | undefined;
+  /** The name that the client has sent, which is safe to print. */
+  readonly clientName?: string | undefined;
   readonly proxy: string | undefined;
   readonly user: string | undefined;
 }
@@ -172,8 +174,8 @@ export class Registry {
 
   describe(passage: Passage): RequestInfo {
     const record = this.#createRecord(passage, undefined);
-    const { kind, method, key, keys, lease, client, proxy, user, member, startMs } = record;
-    return { kind, method, key, keys, lease, client, proxy, user, member, startMs };
+    const { kind, method, key, keys, lease, client, clientName, proxy, user, member, startMs } = record;
+    return { kind, method, key, keys, lease, client, clientName, proxy, user, member, startMs };
   }
 
   /** Records a request that has finished, with `status` if its client has received an error. */
@@ -205,6 +207,7 @@ export class Registry {
       keys,
       lease: lease === 0n ? undefined : formatLeaseId(lease),
       client: origin.client,
+      clientName: origin.clientName,
       proxy: origin.proxy,
       user: origin.user,
       member: origin.member,

@@ -66,6 +66,8 @@ export interface StreamWaiter {
   received(message: Uint8Array, isOwned: boolean, head: Uint8Array | undefined): void;
   /** The client at the other end; undefined for the host itself. */
   readonly peer?: Peer;
+  /** The name that the client has sent. */
+  readonly clientName?: string | undefined;
   /** Whether the stream is the keep-alive stream of a client other than kvorum's. */
   readonly isThirdPartyKeepAlive?: boolean;
   /** Returns whether a rule keeps the client's next message from the member. */
@@ -171,10 +173,10 @@ export class MemberPort {
     return { toMember: this.#sender?.publishedBytes ?? 0, fromMember: this.#receiver?.consumedBytes ?? 0 };
   }
 
-  /** Returns the client of a stream; undefined if it is the host itself, or if the stream has ended. */
-  peerOf(streamId: number): Peer | undefined {
+  /** Returns the client of a stream; nothing if it is the host itself, or if the stream has ended. */
+  clientOf(streamId: number): Pick<StreamWaiter, 'peer' | 'clientName'> {
     const waiter = this.#pending.get(streamId);
-    return waiter !== undefined && 'received' in waiter ? waiter.peer : undefined;
+    return waiter !== undefined && 'received' in waiter ? waiter : {};
   }
 
   /** Returns the ids of the streams whose clients are cut off by their proxy. */

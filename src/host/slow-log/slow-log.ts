@@ -116,7 +116,13 @@ export class SlowLog {
 /** Returns the fields that etcd lacks. */
 function describeOwnFields({ method, origin }: SlowRequest, counts: KeyCounts | undefined) {
   const reads = method === Method.KvDeleteRange ? undefined : counts;
-  return { user: origin.user, proxy: origin.proxy, 'keys read': reads?.read, 'keys returned': reads?.returned };
+  return {
+    'client name': origin.clientName,
+    user: origin.user,
+    proxy: origin.proxy,
+    'keys read': reads?.read,
+    'keys returned': reads?.returned,
+  };
 }
 
 /** As in etcd, the request of a transaction is the branch that was executed, and -1 means unknown. */

@@ -46,8 +46,14 @@ export function formatKeyId(id: string): string {
   return formatRange({ operation: 'get', key, rangeEnd });
 }
 
-/** Returns the address of a client, with its proxy and its user. */
-export function formatClient({ client = 'in process', proxy, user }: Omit<Origin, 'member'>): string {
+/** Returns the name, address, proxy and user of a client. The address tells replicas with the same name apart. */
+export function formatClient({
+  client: address = 'in process',
+  clientName,
+  proxy,
+  user,
+}: Omit<Origin, 'member'>): string {
+  const client = clientName === undefined ? address : `${clientName} ${address}`;
   if (proxy === undefined && user === undefined) return client;
   const names = [proxy, user].flatMap(name => name?.slice(0, NAME_LENGTH_MAX) ?? []);
   return escapeLine([client, ...names].join(' '));

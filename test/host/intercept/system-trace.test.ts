@@ -49,6 +49,7 @@ test('a trace records the requests of every transport, with their outcome and th
     key: 'jobs/2',
     keys: [{ operation: 'put', key: bytes('jobs/2'), rangeEnd: bytes('') }],
     lease: undefined,
+    clientName: undefined,
     proxy: 'worker',
     user: undefined,
     member: 'm1',
@@ -299,4 +300,38 @@ test('a lease that is disposed after its revocation is not revoked again', async
     trace.read().map(({ code }) => code),
     [0],
   );
+});
+
+test('a record has the escaped name of its client', async () => {
+  using trace = cluster.trace();
+  using named = connect({ endpoints: endpoint, name: '旗\x1b[2J' });
+  await named.get('a');
+  await named.watch('a').created;
+  const records = trace.read();
+  assert.deepEqual(
+    records.map(({ clientName }) => clientName),
+    ['旗\\x1b[2J', '旗\\x1b[2J'],
+  );
+  assert.match(format(records[0]!), /^旗\\x1b\[2J 127\.0\.0\.1:\d+ m1 Range a /);
+});
+
+test('a request succeeds whatever its name metadata has, and its record has at most 128 bytes of that', async t => {
+  const session = connectHttp2(endpoint);
+  t.after(() => session.destroy());
+  for (const [value, expected] of [
+    [btoa('a'.repeat(128)), 'a'.repeat(128)],
+    [btoa('a'.repeat(5_000)), 'a'.repeat(128)],
+    [btoa('\xff\n'), '\\xff\\n'],
+    ['not base64!', undefined],
+    ['', undefined],
+  ]) {
+    using trace = cluster.trace();
+    const headers = { ':method': 'POST', ':path': findMethod('Status').path, 'content-type': 'application/grpc' };
+    const call = session.request({ ...headers, te: 'trailers', 'kvorum-client-name-bin': value });
+    await once(call.end(Buffer.alloc(5)).resume(), 'close');
+    assert.deepEqual(
+      trace.read().map(({ code, clientName }) => [code, clientName]),
+      [[0, expected]],
+    );
+  }
 });

@@ -23,7 +23,7 @@ async function startLogged(t: TestContext, options: ClusterOptions) {
 test('a slow range is logged with its keys, limit, sort, counts and client', async t => {
   const { cluster, records } = await startLogged(t, ALL_SLOW);
   for (const key of ['jobs/1', 'jobs/2', 'jobs/3']) await cluster.host.client().put(key, 'SECRET');
-  using client = connect({ endpoints: cluster.endpoints });
+  using client = connect({ endpoints: cluster.endpoints, name: 'api' });
   await client.getAll({ prefix: 'jobs/' }, { limit: 2, sortBy: 'modRevision', descending: true });
   await cluster.close();
   const text = 'key:"jobs/" range_end:"jobs0" limit:2 sort_order:DESCEND sort_target:MOD';
@@ -32,7 +32,7 @@ test('a slow range is logged with its keys, limit, sort, counts and client', asy
     [APPLY, CALL].map(message => [message, text]),
   );
   for (const record of records) {
-    assert.deepEqual([record['keys read'], record['keys returned']], [3, 2]);
+    assert.deepEqual([record['keys read'], record['keys returned'], record['client name']], [3, 2, 'api']);
     assert.match(String(record.remote), /^127\.0\.0\.1:\d+$/);
   }
 });

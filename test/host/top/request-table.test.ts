@@ -91,6 +91,14 @@ test('a row has rates per second, keys per call, and a p99 at most 3% above the 
   );
 });
 
+test('by client, replicas with the same name have separate rows', () => {
+  const records = ['a:1', 'a:2'].map(client => put('a', { client, clientName: 'api' }));
+  assert.deepEqual(
+    summarize('client', records).map(({ group }) => group),
+    ['api a:1', 'api a:2'],
+  );
+});
+
 test('a full table keeps a rare, slow request and a key that becomes hot late, and evicts other rows', () => {
   const records = [put('slow', { durationMs: 2_000 })];
   for (let at = 0; at < 30_000; at++) records.push(put(`warm/${at % 1_000}`));
