@@ -112,3 +112,10 @@ test('the pages of the watchers of several members have each watcher once, by de
     assert.deepEqual([page.watchers, page.next], [watchers.slice(from, from + 2), from < 10 ? from + 2 : undefined]);
   }
 });
+
+test('a watcher has the name of its client', async t => {
+  const { cluster, readPage } = await start(t, 1);
+  using client = connect({ endpoints: cluster.endpoints, name: 'api' });
+  await client.watch('a').created;
+  assert.equal((await readPage()).watchers[0]?.clientName, 'api');
+});
