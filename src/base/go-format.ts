@@ -24,12 +24,19 @@ export function formatGoDuration(durationMs: number): string {
   return `${hours}${minutes}${(ms % 60_000) / 1_000}s`;
 }
 
-/** Draws a table as etcdctl does, with centered headers and right-aligned cells, but always with ASCII borders. */
-export function formatGoTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {
-  const widths = heads.map((head, at) => Math.max(head.length, ...rows.map(row => row[at]!.length)));
+/**
+ * Draws a table as etcdctl does, with centered headers and right-aligned cells, but always with ASCII borders. Cells other
+ * than ASCII need `measureWidth`, which is a parameter so that a cluster's start does not load it.
+ */
+export function formatGoTable(
+  heads: readonly string[],
+  rows: readonly (readonly string[])[],
+  measureWidth = (text: string): number => text.length,
+): string {
+  const widths = heads.map((head, at) => Math.max(head.length, ...rows.map(row => measureWidth(row[at]!))));
   const rule = `+${widths.map(width => '-'.repeat(width + 2)).join('+')}+`;
   const formatRow = (cells: readonly string[]) =>
-    `| ${cells.map((cell, at) => cell.padStart(widths[at]!)).join(' | ')} |`;
+    `| ${cells.map((cell, at) => ' '.repeat(widths[at]! - measureWidth(cell)) + cell).join(' | ')} |`;
   const centered = heads.map((head, at) => head + ' '.repeat(Math.ceil((widths[at]! - head.length) / 2)));
   return [rule, formatRow(centered), rule, ...rows.map(formatRow), rule, ''].join('\n');
 }

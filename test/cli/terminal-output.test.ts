@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { ChangeReporter } from '../../src/cli/start/events.js';
-import { createPaint, formatTable } from '../../src/cli/terminal/style.js';
+import { alignColumns, createPaint, formatTable } from '../../src/cli/terminal/style.js';
 import type { HealthMember } from '../../src/lab/health.js';
 
 test('FORCE_COLOR, NO_COLOR and the kind of output decide on colors, in that order', () => {
@@ -28,6 +28,16 @@ test('a table is aligned with colors and with escaped text', () => {
   ];
   const lines = formatTable(['key', 'n', 'rest'], rows, createPaint(true, {})).map(stripVTControlCharacters);
   assert.deepEqual(lines, ['KEY        N  REST', 'a\\nb       7  x', '\\u202e  1234  -']);
+});
+
+test('tables are aligned with wide characters, emoji and combining marks', () => {
+  const rows = ['旗標', '👩‍👩‍👧', 'e\u0301', '🇯🇵a'].map(key => [key, 'x']);
+  const aligned = ['旗標  x', '👩‍👩‍👧    x', 'e\u0301     x', '🇯🇵a   x'];
+  assert.deepEqual(formatTable(['key', 'n'], rows, createPaint(false, {})), ['KEY   N', ...aligned]);
+  assert.deepEqual(
+    alignColumns(rows, [0]).map(cells => cells.join('  ')),
+    aligned,
+  );
 });
 
 test('members and elections are reported at once, and the health once it is stable', () => {

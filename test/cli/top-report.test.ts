@@ -65,3 +65,19 @@ test('formatSample fits a small terminal, and keeps the slow row and the store',
   assert.ok(lines.some(line => line.includes('2.1 s')));
   assert.equal(lines.at(-1), 'quota 3%');
 });
+
+test('formatSample shortens wide keys to their column, between whole characters', () => {
+  const rows = ['旗', '👩‍👩‍👧', 'e\u0301'].map(character => ({ ...ROW, group: character.repeat(30) }));
+  assert.deepEqual(formatSample({ ...SAMPLE, rows }, [], { rows: 24, columns: 30 }, paint).slice(2, 6), [
+    'KEY                     METHOD',
+    `…${'旗'.repeat(10)}   Txn`,
+    `…${'👩‍👩‍👧'.repeat(10)}   Txn`,
+    `…${'e\u0301'.repeat(21)}  Txn`,
+  ]);
+});
+
+test("formatSample shortens a client's long name, and keeps its address and figures", () => {
+  const clients = [{ ...CLIENT, client: `${'n'.repeat(128)} 127.0.0.1:51234` }];
+  const lines = formatSample({ ...SAMPLE, clients }, [], { rows: 24, columns: 80 }, paint);
+  assert.equal(lines.at(-1), `…${'n'.repeat(23)} 127.0.0.1:51234  1,200 (+50)  1       jobs/`);
+});

@@ -1,4 +1,5 @@
 /** The two printers of `kvorum member`: its own short lines, and etcdctl's formats. */
+import measureWidth from 'fast-string-width';
 import { quote } from '../../base/escape.js';
 import { formatGoTable } from '../../base/go-format.js';
 import { encode, type Message } from '../../wire/schema.js';
@@ -57,7 +58,7 @@ export function createEtcdctlPrinter(print: Printer, format: OutputFormat, isHex
     list(response) {
       const { header = EMPTY_HEADER, members } = response;
       if (format === 'simple') print.out(members.map(member => `${toRow(member).join(', ')}\n`).join(''));
-      else if (format === 'table') print.out(formatGoTable(HEADS, members.map(toRow)));
+      else if (format === 'table') print.out(formatGoTable(HEADS, members.map(toRow), measureWidth));
       else if (format !== 'fields') printEncoded(response);
       else print.out(formatMemberHeader(header, isHex) + members.map(member => formatFields(member, isHex)).join(''));
     },

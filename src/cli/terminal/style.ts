@@ -1,5 +1,6 @@
 /** Colors and tables. `Paint` and `formatTable` escape the text that they are given. */
 import { styleText } from 'node:util';
+import measureWidth from 'fast-string-width';
 import type { Health } from '../../lab/health.js';
 import { usesColor } from '../../runtime/color.js';
 import { escapeLine } from './escape.js';
@@ -28,12 +29,12 @@ export function formatHealth({ level, sentence }: Pick<Health, 'level' | 'senten
 export function formatTable(titles: readonly string[], rows: readonly (readonly Cell[])[], paint: Paint): string[] {
   const header = titles.map((title): Cell => ({ text: title.toUpperCase(), color: 'bold' }));
   const cells = [header, ...rows].map(row => row.map(normalizeCell));
-  const widths = measureColumns(cells.map(row => row.map(({ text }) => text)));
+  const paddings = findPaddings(cells.map(row => row.map(({ text }) => text)));
   const isNumeric = titles.map((_, at) => rows.some(row => typeof row[at] === 'number'));
-  return cells.map(row =>
+  return cells.map((row, line) =>
     row
       .map(({ text, color }, at) => {
-        const padding = ' '.repeat((widths[at] as number) - text.length);
+        const padding = paddings[line]![at]!;
         if (isNumeric[at]) return padding + paint(color, text);
         return paint(color, text) + (at === row.length - 1 ? '' : padding);
       })
@@ -43,16 +44,17 @@ export function formatTable(titles: readonly string[], rows: readonly (readonly 
 
 /** Pads each cell to the width of its column, without escaping it. Columns not in `leftAligned` align to the right. */
 export function alignColumns(rows: readonly (readonly string[])[], leftAligned: readonly number[]): string[][] {
-  const widths = measureColumns(rows);
-  return rows.map(row =>
-    row.map((cell, at) => (leftAligned.includes(at) ? cell.padEnd(widths[at]!) : cell.padStart(widths[at]!))),
+  return findPaddings(rows).map((paddings, line) =>
+    rows[line]!.map((cell, at) => (leftAligned.includes(at) ? cell + paddings[at] : paddings[at] + cell)),
   );
 }
 
-function measureColumns(rows: readonly (readonly string[])[]): number[] {
+/** Returns for each cell the spaces that make it as wide on a terminal as the widest cell of its column. */
+function findPaddings(rows: readonly (readonly string[])[]): string[][] {
+  const measured = rows.map(row => row.map(cell => measureWidth(cell)));
   const widths: number[] = [];
-  for (const row of rows) for (const [at, cell] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, cell.length);
-  return widths;
+  for (const row of measured) for (const [at, width] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, width);
+  return measured.map(row => row.map((width, at) => ' '.repeat(widths[at]! - width)));
 }
 
 function normalizeCell(cell: Cell): Exclude<Cell, string | number> {

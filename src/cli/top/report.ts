@@ -1,6 +1,7 @@
 /** Formats a sample of `kvorum top` as lines of text. Pure. */
+import measureWidth from 'fast-string-width';
 import { plural } from '../../base/prose.js';
-import { selectBusiest, type TopClient, type TopRow, type TopSample } from '../../base/top-sample.js';
+import { selectBusiest, type TopClient, type TopGrouping, type TopRow, type TopSample } from '../../base/top-sample.js';
 import { count, milliseconds } from '../bench/numbers.js';
 import { type Cell, formatTable, type Paint } from '../terminal/style.js';
 
@@ -13,7 +14,7 @@ export interface Screen {
 const FIGURE_TITLES = ['method', 'calls/s', 'errors', 'compare failed', 'p99', 'keys read', 'bytes/s'];
 /** The usual width of those columns, and the width that the first one gets in any case. */
 const FIGURE_COLUMNS = 74;
-const GROUP_COLUMNS_MIN = 22;
+const GROUP_COLUMNS_MIN = { prefix: 22, key: 22, client: 40 } as const;
 const ROWS_MAX = 20;
 const CLIENTS_MAX = 10;
 /** The share of failed comparisons from which a row is highlighted. */
@@ -26,7 +27,7 @@ export function formatSample(sample: TopSample, storeLines: readonly string[], s
     ...listWarnings(sample).map(text => paint('yellow', text)),
     '',
   ];
-  const clients = formatClients(sample, Math.min(CLIENTS_MAX, Math.floor(screen.rows / 5)), paint);
+  const clients = formatClients(sample, Math.min(CLIENTS_MAX, Math.floor(screen.rows / 5)), screen.columns, paint);
   const tail = ['', ...clients, ...(storeLines.length > 0 ? ['', ...storeLines] : [])];
   // The table has a header, and may have a last line for the other rows.
   const height = Number.isFinite(screen.rows) ? screen.rows - head.length - tail.length - 2 : ROWS_MAX;
@@ -47,7 +48,7 @@ function listWarnings({ dropped, onlyMember }: TopSample): string[] {
 function formatRows({ by, rows, hasMoreRows }: TopSample, height: number, columns: number, paint: Paint): string[] {
   if (rows.length === 0) return ['no requests'];
   const shown = selectBusiest(rows, height);
-  const width = Math.max(GROUP_COLUMNS_MIN, columns - FIGURE_COLUMNS);
+  const width = findGroupWidth(by, columns);
   const titles = [by === 'client' ? 'client' : 'key', ...FIGURE_TITLES];
   const cells = shown.map(row => [shorten(row.group, width), ...formatFigures(row)]);
   const more =
@@ -55,9 +56,13 @@ function formatRows({ by, rows, hasMoreRows }: TopSample, height: number, column
   return [...fitTable(titles, cells, columns, paint), ...more];
 }
 
+function findGroupWidth(by: TopGrouping, columns: number): number {
+  return Math.max(GROUP_COLUMNS_MIN[by], columns - FIGURE_COLUMNS);
+}
+
 /** Leaves out the last columns of a table that is too wide, because a figure that is cut off would mislead. */
 function fitTable(titles: readonly string[], rows: readonly Cell[][], columns: number, paint: Paint): string[] {
-  const fits = formatTable(titles, rows, (_color, text) => text).every(line => line.length <= columns);
+  const fits = formatTable(titles, rows, (_color, text) => text).every(line => measureWidth(line) <= columns);
   if (fits || titles.length === 1) return formatTable(titles, rows, paint);
   return fitTable(
     titles.slice(0, -1),
@@ -80,17 +85,31 @@ function formatFigures(row: TopRow): Cell[] {
   ];
 }
 
-function formatClients({ clients, clientCount, leasesError }: TopSample, height: number, paint: Paint): string[] {
+function formatClients(
+  { clients, clientCount, leasesError }: TopSample,
+  height: number,
+  columns: number,
+  paint: Paint,
+): string[] {
   const unknown = leasesError === undefined ? [] : [paint('dim', `the leases are not shown: ${leasesError}`)];
   if (clients.length === 0) return [leasesError === undefined ? 'no watches or leases' : 'no watches', ...unknown];
   const shown = clients.slice(0, Math.max(1, height));
   const more = clientCount > shown.length ? [paint('dim', plural(clientCount - shown.length, 'more client'))] : [];
   const titles = ['client', 'watches', 'leases', 'most watched'];
-  return [...formatTable(titles, shown.map(formatClient), paint), ...more, ...unknown];
+  const cells = shown.map(client => formatClient(client, findGroupWidth('client', columns)));
+  return [...formatTable(titles, cells, paint), ...more, ...unknown];
 }
 
-function formatClient({ client, watches, watchesChange, leases, leasesChange, mostWatched }: TopClient): Cell[] {
-  return [client, formatChange(watches, watchesChange), formatChange(leases, leasesChange), mostWatched ?? ''];
+function formatClient(
+  { client, watches, watchesChange, leases, leasesChange, mostWatched }: TopClient,
+  width: number,
+): Cell[] {
+  return [
+    shorten(client, width),
+    formatChange(watches, watchesChange),
+    formatChange(leases, leasesChange),
+    mostWatched ?? '',
+  ];
 }
 
 /** Returns `1,200 (+250)`, or only the number if it has not changed. */
@@ -110,7 +129,11 @@ function formatBytes(bytes: number): string {
   return bytes < 1e6 ? `${count(bytes / 1e3)} kB` : `${count(bytes / 1e6)} MB`;
 }
 
-/** Keeps the end of a key, where keys differ. */
+/** Keeps the end of a text, where keys and the addresses of replicas differ. It cuts between whole characters. */
 function shorten(text: string, width: number): string {
-  return text.length > width ? `…${text.slice(1 - width).toWellFormed()}` : text;
+  if (measureWidth(text) <= width) return text;
+  const characters = Array.from(new Intl.Segmenter().segment(text), ({ segment }) => segment);
+  let end = '';
+  while (measureWidth(characters.at(-1) + end) < width) end = characters.pop() + end;
+  return `…${end}`;
 }
