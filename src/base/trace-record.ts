@@ -80,7 +80,8 @@ export interface RequestInfo {
 export interface TraceRecord extends RequestInfo {
   /**
    * The gRPC status code that the client received: a `GrpcCode`, 0 for success. A keep-alive whose response has a TTL of
-   * 0 is recorded as etcd's clients report it: as NotFound, with the error `etcdserver: requested lease not found`.
+   * 0 is recorded as etcd's clients report it: as NotFound, with the error `etcdserver: requested lease not found`,
+   * unless its own client's revocation has overtaken it.
    */
   readonly code: number;
   /** The error text that the client received; undefined for success. */

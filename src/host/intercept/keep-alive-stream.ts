@@ -5,7 +5,7 @@
  */
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { decode, encode, type MessageInput } from '../../wire/schema.js';
-import { type Call, type CancelReason, isThirdParty, requiresLeader } from '../grpc/call.js';
+import { type Call, type CancelReason, isThirdParty, type Peer, requiresLeader } from '../grpc/call.js';
 import { readLeaseId } from '../member/waiting-renewals.js';
 import { injectedStatus } from './failures.js';
 import { ALL_LANES } from './ordered-queue.js';
@@ -29,6 +29,7 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
   /** Undefined for kvorum's client. */
   readonly #renewer: Renewer | undefined;
   readonly #requiresLeader: boolean;
+  readonly #peer: Peer;
   #hasRenewed = false;
   /** The header of the last response to a third-party client. */
   #header: MessageInput<'etcdserverpb.ResponseHeader'> | undefined;
@@ -36,6 +37,7 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
   constructor(call: Call, registry: Registry, origin: Origin) {
     super(call, registry, origin);
     this.#requiresLeader = requiresLeader(call);
+    this.#peer = call.peer;
     if (!isThirdParty(call)) return;
     this.#renewer = new Renewer(registry.clock, call, origin.member, this, () => registry.leases.onLongLived?.());
     registry.leases.renewers.add(this.#renewer);
@@ -104,6 +106,7 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
       this.inner.message(request);
     };
     this.#unrecorded.add(renewal);
+    this.registry.renewalsInFlight.set(passage, this.#peer);
     this.requests.push(ALL_LANES, request.length, deliver, isBefore ? this.waitFor(rule, passage) : undefined);
   }
 
@@ -123,6 +126,7 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
     const deliver = (): void => {
       if (this.#failIfInjected(passage)) return;
       this.#unrecorded.delete(renewal);
+      this.registry.renewalsInFlight.delete(passage);
       this.registry.record(passage);
       this.send(response, true);
     };
@@ -144,6 +148,7 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
     if (status.grpcCode !== GrpcCode.Ok) this.#closeRenewer('error');
     for (const { passage, claimed } of this.#unrecorded) {
       claimed?.unclaim();
+      this.registry.renewalsInFlight.delete(passage);
       this.registry.record(passage, status);
     }
   }

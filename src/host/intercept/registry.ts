@@ -7,6 +7,7 @@ import { isFailure } from '../../base/trace-record.js';
 import type { Clock } from '../../runtime/clock.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError } from '../../wire/errors.js';
+import type { Peer } from '../grpc/call.js';
 import type { KeyCounts } from './key-counts.js';
 import { LeaseTable } from './lease-table.js';
 import { createSummary, type RequestSummary, type ResponseSummary } from './request.js';
@@ -39,6 +40,8 @@ export interface Passage extends BagItem {
   readonly requestBytes?: number | undefined;
   responseBytes?: number | undefined;
   counts?: KeyCounts | undefined;
+  /** Set on a keep-alive whose client has begun to revoke the lease, and so ignores the response. */
+  isObsolete?: boolean;
 }
 
 /** An open watch or keep-alive stream, as incidents and `kvorum top` see it. */
@@ -86,6 +89,8 @@ export class Registry {
   inspectsEvents = false;
   /** The intercepted calls with one request that have not finished. */
   readonly inFlight = new Bag<Passage>();
+  /** The intercepted keep-alives that have not finished, with their connections. */
+  readonly renewalsInFlight = new Map<Passage, Peer>();
   /**
    * In the order of their creation, except that background rules come last. Both lists are replaced, never changed, so
    * they can be iterated at any time.
@@ -172,6 +177,13 @@ export class Registry {
     return this.rules.find(rule => rule.blocks(createSummary('keep-alive', 'LeaseKeepAlive'), proxy));
   }
 
+  /** Notes that a client revokes a lease. The revocation can overtake the keep-alives that the client has sent before. */
+  noteRevocation(lease: bigint, peer: Peer): void {
+    for (const [renewal, renewer] of this.renewalsInFlight) {
+      if (renewer === peer && renewal.request.lease === lease) renewal.isObsolete = true;
+    }
+  }
+
   describe(passage: Passage): RequestInfo {
     const record = this.#createRecord(passage, undefined);
     const { kind, method, key, keys, lease, client, clientName, proxy, user, member, startMs } = record;
@@ -182,7 +194,8 @@ export class Registry {
   record(passage: Passage, status?: ErrorStatus): void {
     this.observer?.onFinished(passage, status);
     // The response to the keep-alive of a lost lease has a TTL of 0, which etcd's clients report as this error.
-    const failure = status ?? (passage.response?.isLeaseGone === true ? LEASE_NOT_FOUND : undefined);
+    const isLeaseLost = passage.response?.isLeaseGone === true && passage.isObsolete !== true;
+    const failure = status ?? (isLeaseLost ? LEASE_NOT_FOUND : undefined);
     const hasFailed = failure !== undefined && isFailure(passage.request.method, failure.grpcCode);
     let record: TraceRecord | undefined;
     for (const trace of this.traces) {

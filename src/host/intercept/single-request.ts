@@ -57,6 +57,7 @@ export class InterceptedRequest extends OneRequest implements Responder {
     const summary = summarizeRequest(this.#method, bytes);
     const lockName = this.call.metadata.getBytes(LOCK_NAME_METADATA);
     if (lockName !== undefined) summary.name = new Uint8Array(lockName);
+    if (this.#method === 'LeaseRevoke') this.#registry.noteRevocation(summary.lease, this.call.peer);
     const passage = this.#registry.begin(summary, this.#origin, bytes.length);
     this.#passage = passage;
     this.#registry.inFlight.add(passage);

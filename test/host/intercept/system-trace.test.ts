@@ -335,3 +335,22 @@ test('a request succeeds whatever its name metadata has, and its record has at m
     );
   }
 });
+
+test("a keep-alive that a revocation overtakes fails only if the revocation is another client's", async () => {
+  using holder = connect({ endpoints: endpoint });
+  using other = connect({ endpoints: endpoint });
+  for (const [revoker, error] of [
+    [holder, undefined],
+    [other, 'etcdserver: requested lease not found'],
+  ] as const) {
+    using trace = cluster.trace({ method: 'LeaseKeepAlive' });
+    using gate = cluster.inject({ method: 'LeaseKeepAlive', hold: true });
+    const lease = await holder.lease({ ttlSeconds: 600 });
+    const renewal = await gate.next();
+    await revoker.leaseRevoke(lease);
+    renewal.release();
+    const [record] = await take(trace[Symbol.asyncIterator](), 1);
+    assert.equal(record?.error, error);
+    if (!lease.lost.aborted) await once(lease.lost, 'abort');
+  }
+});
