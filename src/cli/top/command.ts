@@ -49,7 +49,6 @@ const help: HelpText = {
     'Shows the busiest keys or clients of a running kvorum cluster, the watches and leases of each client, and why ' +
     `the store is large. On a terminal, it redraws every ${REDRAW_SECONDS} seconds until Ctrl-C.`,
   examples: [
-    'kvorum top',
     'kvorum top --depth 2',
     'kvorum top --by key --prefix jobs/',
     'kvorum top --by client --seconds 10 --json',

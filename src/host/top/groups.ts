@@ -2,7 +2,7 @@
  * Names the group of a key or a client. Pure. The id of a key's group is a byte string, which costs less than its label.
  *
  * A prefix ends with the key's last slash, and has an asterisk for each segment with a digit, since ids and times in any
- * format have one. Without a slash, it ends before the first digit. With a depth, it is the key's first segments, as they are.
+ * format have one. Without a slash, it ends before the first digit. With a depth, it is the key's first segments.
  */
 import { fromByteString, toByteString } from '../../base/byte-string.js';
 import { EMPTY_BYTES, isOpenEnded } from '../../base/bytes.js';

@@ -30,7 +30,7 @@ for (const [keys, group] of [
   [['/api/0b9f3a52-77c1/a', '/api/deadbee5/b'], '/api/*/'],
   [['audit/2026-01-09T12:00:00Z/a', 'audit/01ARZ3NDEKTSV4RRFFQ69G5FAV/b'], 'audit/*/'],
   [['job1', 'job2\n'], 'job*'],
-  [['\x1b[2J/a', '\x1b[2J/b'], '\\x1b[2J/'],
+  [['\x1b[J/a', '\x1b[J/b'], '\\x1b[J/'],
 ] as const) {
   test(`by prefix, the keys ${JSON.stringify(keys)} share the row ${group}`, () => {
     const rows = summarize(
