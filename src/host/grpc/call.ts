@@ -174,8 +174,16 @@ export function requiresLeader(call: Call): boolean {
   return call.metadata.get('hasleader') === 'true';
 }
 
+/** Calls with the same request head share their metadata, so a trace decodes a name once for all of them. */
+const clientNames = new WeakMap<Metadata, string>();
+
 /** Returns the name that the client has sent, if any. A client can send any bytes, so the name is cut and escaped. */
 export function readClientName({ metadata }: Call): string | undefined {
-  const name = metadata.getBytes(CLIENT_NAME_METADATA);
-  return name?.length ? escapeBytes(name.subarray(0, CLIENT_NAME_BYTES_MAX)) : undefined;
+  const cached = clientNames.get(metadata);
+  if (cached !== undefined) return cached;
+  const bytes = metadata.getBytes(CLIENT_NAME_METADATA);
+  if (bytes === undefined || bytes.length === 0) return undefined;
+  const name = escapeBytes(bytes.subarray(0, CLIENT_NAME_BYTES_MAX));
+  clientNames.set(metadata, name);
+  return name;
 }
