@@ -30,6 +30,8 @@ export interface Flag {
   readonly min?: number;
   readonly max?: number;
   readonly choices?: readonly string[];
+  /** A word that the flag accepts in place of a number, and that is then its value. */
+  readonly keyword?: string;
   /** The environment variable that applies if the flag is absent. */
   readonly variable?: string;
   /** As in etcd, it is an error to set both the flag and its variable. */
@@ -46,7 +48,9 @@ export interface Flag {
 /** Flags by name, without dashes. */
 export type FlagTable = Readonly<Record<string, Flag>>;
 
-type ValueOf<F extends Flag> = F extends { choices: readonly (infer Choice)[] } ? Choice : ValueByKind[F['kind']];
+type ValueOf<F extends Flag> =
+  | (F extends { choices: readonly (infer Choice)[] } ? Choice : ValueByKind[F['kind']])
+  | (F extends { keyword: infer Keyword } ? Keyword : never);
 
 /** A boolean, a repeatable flag and a flag with a default always have a value. */
 type Parsed<F extends Flag, Value = ValueOf<F>> = F extends { isRepeatable: true }

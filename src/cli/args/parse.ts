@@ -57,7 +57,7 @@ export function parseArguments<Table extends FlagTable>(
   for (const token of tokenize(args, flags, dialect)) {
     if (token.type === 'flag') {
       const { name, flag, text } = token;
-      requireValue(`--${name}`, flag, text, dialect);
+      if (text !== flag.keyword) requireValue(`--${name}`, flag, text, dialect);
       texts.set(name, flag.isRepeatable && texts.has(name) ? texts.get(name) + VALUE_SEPARATOR + text : text);
     } else if (token.type === 'word') {
       words.push(token.text);
@@ -74,7 +74,7 @@ export function parseArguments<Table extends FlagTable>(
 export function toValues<Table extends FlagTable>(flags: Table, texts: FlagTexts): FlagValues<Table> {
   const entries = Object.entries(flags).map(([name, flag]) => {
     const text = texts.get(name);
-    const parse = (each: string) => requireValue(`--${name}`, flag, each);
+    const parse = (each: string) => (each === flag.keyword ? each : requireValue(`--${name}`, flag, each));
     if (flag.isRepeatable) return [name, text?.split(VALUE_SEPARATOR).map(parse) ?? []];
     if (text !== undefined) return [name, parse(text)];
     return [name, flag.default ?? (flag.kind === 'boolean' ? false : undefined)];

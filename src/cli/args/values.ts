@@ -46,7 +46,9 @@ export function parseValue<Kind extends FlagKind>(
 }
 
 /** Describes the values that a flag accepts, to follow "must be". */
-export function describeValues({ kind, min, max, choices }: Flag): string {
+export function describeValues({ keyword, ...flag }: Flag): string {
+  if (keyword !== undefined) return `${describeValues(flag)}, or ${keyword}`;
+  const { kind, min, max, choices } = flag;
   if (choices !== undefined) return `one of ${choices.join(', ')}`;
   if (min === undefined) return DESCRIPTIONS[kind];
   const format = kind === 'duration' ? formatDuration : String;
