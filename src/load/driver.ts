@@ -26,6 +26,8 @@ export interface Load {
 export interface Phase extends Extent {
   /** Ends the phase early by returning true. */
   readonly isDone?: ((timeline: Timeline) => boolean) | undefined;
+  /** At a fixed rate, ends the phase early once more requests than this are due and have not ended. */
+  readonly maxBacklog?: number | undefined;
   /** Called once when the phase starts. */
   readonly watch?: ((readProgress: () => LoadProgress | undefined) => void) | undefined;
   /** Stops the phase, which rejects with the signal's reason when the requests in flight have ended. */
@@ -186,6 +188,7 @@ export class Driver {
       this.#tickMs = nowMs;
       if (this.#inFlight >= this.outstanding && schedule.pending(nowMs) > 0) this.#fullMs = nowMs;
       if (phase.signal?.aborted === true || phase.isDone?.(recorder.timeline(nowMs)) === true) schedule.stop(nowMs);
+      if (this.#inFlight + schedule.pending(nowMs) > (phase.maxBacklog ?? Infinity)) schedule.stop(nowMs);
       if (this.#inFlight > 0 && nowMs - this.#activeMs > RESPONSE_TIMEOUT_MS) {
         load.expire(GrpcCode.DeadlineExceeded, `no response for ${RESPONSE_TIMEOUT_MS / 1000} s`);
       }

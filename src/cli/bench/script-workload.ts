@@ -35,14 +35,14 @@ export async function startScript(path: string, target: Target): Promise<void> {
 /** Returns the workload of the script that {@link startScript} has prepared. */
 export function openScriptWorkload(target: Target, clients: number): Workload {
   const script = target.script!;
-  const run: Workload['run'] = async ({ watch, seconds, requests, rate }: Phase) => {
+  const run: Workload['run'] = async ({ watch, seconds, requests, rate, maxBacklog }: Phase) => {
     const maxBytes = target.space.allowBytes(requests !== undefined || rate !== undefined);
     const sizeBytes = await target.readSizeBytes();
     let progress: LoadProgress | undefined;
     watch?.(() => progress);
     // Each process has its own origin of time.
     const fromMs = performance.now();
-    const phase = script.call(runner => runner.run({ seconds, requests, rate, clients, maxBytes }));
+    const phase = script.call(runner => runner.run({ seconds, requests, rate, maxBacklog, clients, maxBytes }));
     const result = await repeatDuring(phase, POLL_INTERVAL_MS, async () => {
       progress = await script.query(runner => runner.readProgress());
       // The script's process knows only the writes of its own client.

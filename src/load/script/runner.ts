@@ -44,6 +44,7 @@ export interface ScriptResult {
 
 export interface ScriptPhase extends Extent {
   readonly clients: number;
+  readonly maxBacklog?: number | undefined;
   /** The phase ends early once the client's writes may have added this much to the store. */
   readonly maxBytes: number;
 }
