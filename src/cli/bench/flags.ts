@@ -1,7 +1,7 @@
 /**
  * The flags of `kvorum bench`, and their conversion to a benchmark plan.
  */
-import { invalidOption } from '../../base/start-error.js';
+import { invalidOption, type StartError } from '../../base/start-error.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { DEFAULT_KEY_BYTES } from '../../load/request-templates.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
@@ -78,12 +78,18 @@ const otherTargetFlags = {
 
 const loadFlags = {
   script: { kind: 'text', placeholder: 'FILE', help: "measure your own workload: this module's default export" },
-  rate: { kind: 'number', min: 1, help: 'requests or iterations per second, open loop (the check: 10000)' },
+  rate: {
+    kind: 'number',
+    min: 1,
+    keyword: 'max',
+    placeholder: 'N|max',
+    help: 'requests or iterations per second, open loop (the check: 10000); max finds the highest that passes',
+  },
   'max-p99': {
     kind: 'number',
     min: 0,
     placeholder: 'MS',
-    help: 'the check and --script: highest p99 that passes (default 100)',
+    help: 'the check, --script and --rate max: highest p99 that passes (default 100)',
   },
   clients: {
     kind: 'text',
@@ -178,12 +184,14 @@ export const benchHelp: HelpText = {
     'Without arguments, it runs the check: it finds out within 45 seconds whether a cluster sustains 10,000 durable writes per second, ' +
     'and finds its maximum. The exit code is 1 if it does not. ' +
     'With --script, it measures iterations of your own function instead, and with --rate gives the same verdict. ' +
+    '--rate max finds the highest rate of puts or iterations that meets --max-p99, in about a minute. ' +
     `OPERATION is one of ${BENCH_OPERATIONS.join(', ')}. ` +
     `compare runs fixed scenarios beside etcd; GROUP is all, or one of ${COMPARE_GROUPS.join(', ')}. ` +
     'matrix compares puts of several sizes.',
   examples: [
     'kvorum bench --running --html report.html',
     'kvorum bench --script jobs.mjs --rate 3000',
+    'kvorum bench --rate max --max-p99 50',
     'kvorum bench put --clients 1,100 --val-size 256,100000',
   ],
   groups: { Target: targetFlags, Load: loadFlags, Output: outputFlags },
@@ -210,6 +218,8 @@ export interface RunPlan {
   readonly isCold: boolean;
   readonly total: number | undefined;
   readonly ratePerSecond: number | undefined;
+  /** Set for `--rate max`, whose trials each have their own rate. */
+  readonly findsMaxRate?: true;
   readonly keyBytes: number;
   readonly keySpace: number;
   readonly keys: 'sequential' | 'random';
@@ -251,6 +261,7 @@ export function createPlan(values: Values, words: readonly string[]): BenchPlan 
     const wanted = operation === 'range' ? 'at most KEY and RANGE_END' : 'only flags';
     throw invalidOption(`bench ${operation} takes ${wanted}; see kvorum bench --help`);
   }
+  if (values.rate === 'max') throw refuseMaxRate(operation);
   const isLatency = operation === 'watch-latency';
   const isCold = values.cold;
   const valueSizes = [...new Set(parseCounts('--val-size', values['val-size']))];
@@ -337,6 +348,11 @@ function parseClients(values: Values, operation: BenchOperation): number[] {
 
 function parseCounts(flag: string, text: string, bounds: { readonly max?: number } = {}): number[] {
   return text.split(',').map(part => requireValue(flag, { kind: 'count', min: 1, ...bounds }, part.trim()));
+}
+
+/** Returns the error for a command that cannot search for its highest rate. */
+export function refuseMaxRate(name: string): StartError {
+  return invalidOption(`--rate max does not apply to bench ${name}; give a number, or use bench put or --script`);
 }
 
 /** Throws StartError if --val-size has several numbers. */

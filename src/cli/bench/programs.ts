@@ -12,6 +12,7 @@ import {
   MAX_CLIENTS,
   OPERATION_PAIRS,
   type RunPlan,
+  refuseMaxRate,
   rejectFlags,
   rejectSizeList,
   startsAllSides,
@@ -35,6 +36,9 @@ export type BenchProgram = Program &
     | { readonly mode: 'matrix' }
   );
 
+type GoalProgram = Extract<BenchProgram, { mode: 'goal' }>;
+type FixedValues = Values & { readonly rate: number | undefined };
+
 /** Throws StartError if the arguments are invalid. */
 export function createProgram(values: Values, words: readonly string[]): BenchProgram {
   const [name, ...rest] = words;
@@ -43,8 +47,11 @@ export function createProgram(values: Values, words: readonly string[]): BenchPr
     throw invalidOption(`--${judgment} requires --baseline FILE, an earlier report of --json`);
   }
   if (values.script === undefined) rejectFlags(values, ['allow-errors', 'gate'], 'bench without --script');
+  if (values.rate === 'max') return createSearchProgram(values, words);
   if (name === undefined) {
-    return values.script === undefined ? createGoalProgram(values) : createScriptProgram(values, values.script);
+    return values.script === undefined
+      ? createGoalProgram({ ...values, rate: values.rate })
+      : createScriptProgram(values, values.script);
   }
   const isOperation = name !== 'compare' && name !== 'matrix';
   const plan = isOperation ? createPlan(values, words) : undefined;
@@ -87,7 +94,7 @@ const MAXIMUM_CLIENTS = [100, 1_000, 4_000];
 const MAXIMUM_TIME_FRACTION = 0.35;
 
 /** Warm-up, then the goal's rate in an open loop, then closed loops. Each of the last two runs once per value size. */
-function createGoalProgram(values: Values): BenchProgram {
+function createGoalProgram(values: FixedValues): GoalProgram {
   rejectFlags(values, ['total', 'cold'], 'bench without an operation');
   const goal = { rate: values.rate ?? GOAL.rate, maxP99Ms: values['max-p99'] ?? GOAL.maxP99Ms };
   const given = createPlan({ ...values, rate: goal.rate, seconds: values.seconds ?? GOAL.seconds }, ['put']);
@@ -151,6 +158,57 @@ function createScriptProgram(values: Values, path: string): BenchProgram {
     prepare,
     cells: [{ row: `${count(rate)}/s offered`, clients, plan, recordsResources: true }],
     pairs: countPairs(values, OPERATION_PAIRS),
+  };
+}
+
+/** The first rate and the warm-up are low, because a script may manage only a few iterations per second. */
+const SEARCH = { seconds: 5, firstRate: 10, scriptWarmUpClients: 10, minClients: 100 } as const;
+
+/** `--rate max` is the check or a script at a fixed rate, with one warm-up and a search in place of the other phases. */
+function createSearchProgram(values: Values, words: readonly string[]): GoalProgram {
+  const fixed = { ...values, rate: SEARCH.firstRate, seconds: values.seconds ?? SEARCH.seconds };
+  const [name] = words;
+  if (name === 'compare' || name === 'matrix') throw refuseMaxRate(name);
+  if (name !== undefined) {
+    if (createPlan(fixed, words).operation !== 'put') throw refuseMaxRate(name);
+    rejectFlags(values, ['script'], 'bench put');
+  }
+  rejectFlags(values, ['total', 'cold', 'pairs'], '--rate max');
+  const list = (['clients', 'val-size'] as const).find(flag => values[flag]?.includes(','));
+  if (list !== undefined) throw invalidOption(`--rate max takes one --${list}, got ${values[list]}; run it for each`);
+  const { script } = values;
+  const base = (script === undefined ? createGoalProgram(fixed) : createScriptProgram(fixed, script)) as GoalProgram;
+  const { goal } = base;
+  const limit = values.clients === undefined ? undefined : base.plan.clients[0]!;
+  const plan: BenchPlan = {
+    ...base.plan,
+    clients: [limit ?? SEARCH.minClients],
+    ratePerSecond: undefined,
+    findsMaxRate: true,
+  };
+  const createClosedLoop = (clients: number, seconds: number) => ({
+    clients,
+    plan: { ...plan, seconds, warmup: 0 },
+    recordsResources: true,
+  });
+  const createCell = (rate: number): Omit<Cell, 'row'> => {
+    const cell = { plan: { ...plan, ratePerSecond: rate, warmup: 0 }, recordsResources: true };
+    if (limit !== undefined) return { ...cell, clients: limit };
+    // More requests in flight would be late anyway, and would take longer to drain.
+    const seconds = Math.min(goal.maxP99Ms / 1_000, OPEN_LOOP_SECONDS);
+    const minClients = SEARCH.minClients;
+    return { ...cell, clients: countOpenLoopClients(cell.plan, seconds, minClients), minClients };
+  };
+  const scriptWarmUp = createClosedLoop(Math.min(plan.clients[0]!, SEARCH.scriptWarmUpClients), plan.warmup);
+  return {
+    ...base,
+    plan,
+    // The second warm-up of the check needs a rate.
+    warmUps: base.warmUps?.slice(0, 1) ?? (plan.warmup > 0 ? [{ ...scriptWarmUp, row: 'warm-up' }] : []),
+    cells: [{ row: 'maximum rate', clients: plan.clients[0]!, plan }],
+    search: { goal, createCell, control: createClosedLoop(1, plan.seconds) },
+    pairs: 1,
+    requiredBytes: 0,
   };
 }
 

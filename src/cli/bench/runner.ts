@@ -4,6 +4,7 @@
  *     open the sides; warm up each; for each pair: measure the sides, alternating which is first
  *     a program that restarts does all of that for one pair at a time
  *     a cold cell or task starts a new cluster for every measurement
+ *     a program with a search runs its trials in place of the pairs
  *
  * A ratio compares two consecutive measurements, so that a machine whose speed drifts affects both equally. The
  * number of pairs never depends on the results: measuring until a side wins would name a winner between equal sides.
@@ -13,6 +14,7 @@ import { type Figure, type Reading, toFigures, toThroughput } from './figures.js
 import type { LiveView } from './live.js';
 import { type Cell, measure, type Outcome } from './measure.js';
 import { orderSides } from './method.js';
+import { concludeSearch, runSearch, type Search, type Trial } from './search.js';
 import { waitUntilIdle } from './settle.js';
 import type { Side } from './sides.js';
 import { type ClusterInfo, type Target, type TargetOptions, withTargets } from './target.js';
@@ -43,6 +45,8 @@ export interface Program {
   readonly restarts?: boolean;
   /** The space that each cluster must have before anything is written. */
   readonly requiredBytes?: number;
+  /** If set, the only cell is not measured. It gets one pair, with the trial at each side's maximum. */
+  readonly search?: Search;
 }
 
 export interface MeasuredCell {
@@ -57,6 +61,8 @@ export interface Results {
   /** The outcomes of the last warm-up, by side. */
   readonly warmUps: readonly (readonly Outcome[])[];
   readonly cells: readonly MeasuredCell[];
+  /** The trials of a search, by side. */
+  readonly trials?: readonly (readonly Trial[])[];
 }
 
 interface ProgramResults extends Results {
@@ -93,6 +99,7 @@ export async function runProgram(program: Program, context: RunContext): Promise
   const clusters: ClusterInfo[] = [];
   const tlsCommands: (readonly Command[] | undefined)[] = [];
   const warmUps: Outcome[][] = sides.map(() => []);
+  let trials: Trial[][] | undefined;
   const measureCell = async (cell: Cell, target: Target): Promise<Outcome> => {
     const outcome = await measure(cell, target, read => view.measuring(read)).finally(() => view.end());
     const hasWritten = estimateRequestBytes(cell.plan) > 0;
@@ -148,6 +155,20 @@ export async function runProgram(program: Program, context: RunContext): Promise
       if (sides.length > 1) await sampleMachine(pids);
     }
   };
+  const measureSearch = async (search: Search, targets: readonly Target[], pids: number[]): Promise<void> => {
+    const searched = targets.map((target, side) => ({
+      warmUp: warmUps[side]!.at(-1),
+      measure(cell: Cell) {
+        begin(0, target, cell.row);
+        return measureCell(cell, target);
+      },
+      // With two sides, every measurement ends with this wait.
+      settle: async (seconds: number) => (sides.length > 1 ? undefined : waitUntilIdle(target, seconds, true)),
+    }));
+    trials = await runSearch(search, searched);
+    cells[0]!.pairs.push(trials.map(own => concludeSearch(own).shown));
+    if (sides.length > 1) await sampleMachine(pids);
+  };
   /** The targets are those of the sides, followed by those with TLS if a cell needs them. */
   const measureWarm = async (chosen: Step[], pairs: number[], targets: readonly Target[]): Promise<void> => {
     for (const target of targets) target.space.require(program.requiredBytes ?? 0);
@@ -161,7 +182,8 @@ export async function runProgram(program: Program, context: RunContext): Promise
     }
     const provide: ProvideTarget = (step, side, use) => use(targets[side + (step.usesTls ? sides.length : 0)]!);
     const pids = targets.flatMap(target => target.pids);
-    await measureRounds(chosen, pairs, provide, pids);
+    if (program.search === undefined) await measureRounds(chosen, pairs, provide, pids);
+    else await measureSearch(program.search, targets, pids);
     for (const side of sides.keys()) {
       clusters[side] = await targets[side]!.describe();
       tlsCommands[side] = targets[sides.length + side]?.started.commands;
@@ -196,7 +218,8 @@ export async function runProgram(program: Program, context: RunContext): Promise
   }
   const commands = clusters.map((cluster, side) => [...cluster.commands, ...(tlsCommands[side] ?? [])]);
   const figures = steps.flatMap(step => step.listFigures());
-  return { clusters, warmUps, cells: cells.filter(({ pairs }) => pairs.length > 0), figures, commands };
+  const measured = cells.filter(({ pairs }) => pairs.length > 0);
+  return { clusters, warmUps, cells: measured, ...(trials && { trials }), figures, commands };
 }
 
 type ProvideTarget = <Result>(step: Step, side: number, use: (target: Target) => Promise<Result>) => Promise<Result>;

@@ -12,6 +12,7 @@ import { formatHtml } from '../../../src/cli/bench/report/html.js';
 import { type BenchReport, createReport, exitCodeOf } from '../../../src/cli/bench/report/report.js';
 import { summarize } from '../../../src/cli/bench/report/summary.js';
 import { formatSummary } from '../../../src/cli/bench/report/text.js';
+import { concludeSearch, type Trial } from '../../../src/cli/bench/search.js';
 import { createPaint } from '../../../src/cli/terminal/style.js';
 
 export const OUTCOME: Outcome = {
@@ -45,13 +46,15 @@ interface Conditions {
   readonly cpus?: number;
   /** The content of the file of --baseline. */
   readonly earlier?: ComparedReport;
+  /** The trials of --rate max, by side. */
+  readonly trials?: readonly (readonly Trial[])[];
 }
 
 /** Returns all outputs of a run whose outcomes differ from OUTCOME by `change`. */
 export function render(
   args: string[],
   change: (cell: number, pair: number, side: number) => Partial<Outcome>,
-  { hasFsync = true, fsyncMs = 0.2, otherLoad = [0], cpus = MACHINE.cpus, earlier }: Conditions = {},
+  { hasFsync = true, fsyncMs = 0.2, otherLoad = [0], cpus = MACHINE.cpus, earlier, trials }: Conditions = {},
 ) {
   const { values, words } = parseArguments(args, benchOptions);
   const program = createProgram(values, words);
@@ -75,6 +78,7 @@ export function render(
         clients,
         rate: plan.ratePerSecond,
         valueBytes: plan.valueBytes,
+        ...(trials && concludeSearch(trials[side]!).shown),
         ...change(at, pair, side),
       })),
     ),
@@ -93,6 +97,7 @@ export function render(
     cells,
     clusters,
     warmUps: names.map(() => []),
+    ...(trials && { trials }),
     ...(program.mode === 'compare' && { groups: [group] }),
   };
   const baseline = earlier && 'plan' in program ? matchBaseline(program, earlier, 'old.json', values) : undefined;

@@ -21,6 +21,7 @@ export interface ComparedReport extends Pick<Results, 'cells'>, Partial<Omit<Res
   readonly node?: string;
   readonly machine?: Machine;
   readonly goal?: Goal;
+  readonly maxRate?: number | null;
 }
 
 /** A report has about ten levels. */

@@ -12,7 +12,7 @@ const SLOW_FSYNC_MS = 5;
 export function listCaveats(report: Report): string[] {
   const generator = 'plan' in report && report.plan.script !== undefined ? "The script's thread" : 'The load generator';
   const describeAffected = (affects: (outcome: Outcome) => boolean, text: string): string[] => {
-    const affected = listOutcomes({ ...report, warmUps: [] }).filter(affects);
+    const affected = listOutcomes({ cells: report.cells, warmUps: [] }).filter(affects);
     const names = affected.map(({ row, target }) => (report.clusters.length > 1 ? `${row} on ${target}` : row));
     return names.length > 0 ? [`${text}: ${[...new Set(names)].join('; ')}.`] : [];
   };

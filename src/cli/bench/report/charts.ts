@@ -28,6 +28,7 @@ import {
 } from './svg.js';
 import { describeUnit, formatSpread } from './tables.js';
 import { drawTimeline } from './timeline-chart.js';
+import { describeOffered } from './verdicts.js';
 
 /** Returns the charts of a report, the main one first. */
 export function listCharts(report: Report, { mode }: Summary): Chart[] {
@@ -36,7 +37,7 @@ export function listCharts(report: Report, { mode }: Summary): Chart[] {
   const unit = `${describeUnit(report)} per second`;
   const timelines = clusters.map((_, side) => drawTimeline(report, side, unit));
   if (verdicts !== undefined) {
-    return [...timelines, ...verdicts.map(({ offered }) => drawHistogram(report, offered, 'at the offered rate'))];
+    return [...timelines, ...verdicts.map(each => drawHistogram(report, each.offered, describeOffered(each)))];
   }
   const histograms = outcomes.map(outcome =>
     drawHistogram(report, outcome, `with ${plural(outcome.clients, 'client')}`),

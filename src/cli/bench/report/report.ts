@@ -10,6 +10,7 @@ import type { Outcome } from '../measure.js';
 import { countErrors, describeScriptFailures, type Goal, type Spread, spreadOf } from '../method.js';
 import type { BenchProgram } from '../programs.js';
 import type { Results } from '../runner.js';
+import { nameTrial } from '../search.js';
 import { listLimits, listVerdicts, type OperationLimit, type Verdict } from './verdicts.js';
 
 interface CommonReport extends Results {
@@ -34,7 +35,10 @@ export interface BenchReport extends CommonReport {
     readonly spread: Spread;
     readonly valueBytes: number;
   }[];
+  /** For `--rate max`, its rate is that of the first outcome. */
   readonly goal?: Goal;
+  /** Set for `--rate max`: that of the first side's verdict. */
+  readonly maxRate?: number | null;
   /** One for each value size and side, in that order. */
   readonly verdicts?: readonly Verdict[];
   /** Set for an operation. Only a closed loop of writes has limits. */
@@ -61,9 +65,9 @@ export function createReport(
 ): Report {
   const head = { kvorum: KVORUM_VERSION, node: process.version, at: new Date().toISOString() };
   // An operation can compare two kinds of kvorum cluster, so its sides keep the names that --target gives them.
-  const { cells, clusters, warmUps, groups } =
+  const { cells, clusters, warmUps, trials, groups } =
     program.mode === 'operation' ? results : renameSides(results, renameEmbedded);
-  const tail = { cells, machine, clusters, warmUps, notes };
+  const tail = { cells, machine, clusters, warmUps, ...(trials && { trials }), notes };
   if (program.mode === 'compare' || program.mode === 'matrix') return { ...head, ...tail, ...(groups && { groups }) };
   const medians = cells.map(({ pairs }) => combinePairs(pairs));
   const ratios = cells.flatMap(({ clients, pairs }, at) => {
@@ -75,12 +79,16 @@ export function createReport(
   });
   const wasBusy = describeBusyMachine(machine.otherLoad) !== undefined;
   const judgments =
-    program.mode === 'operation'
-      ? { limits: listLimits(tail, wasBusy) }
-      : { goal: program.goal, verdicts: listVerdicts(program.goal, tail, wasBusy) };
+    program.mode === 'operation' ? { limits: listLimits(tail, wasBusy) } : judgeGoal(program.goal, tail, wasBusy);
   const { valueBytes: _firstSize, ...plan } = program.plan;
   const report = { ...head, plan, outcomes: medians.flat(), ratios, ...tail, ...judgments };
   return baseline === undefined ? report : { ...report, baseline: compareWithBaseline(report, baseline) };
+}
+
+function judgeGoal(goal: Goal, results: Results, wasMachineBusy: boolean) {
+  const verdicts = listVerdicts(goal, results, wasMachineBusy);
+  const { maxRate, offered } = verdicts[0]!;
+  return maxRate === undefined ? { goal, verdicts } : { goal: { ...goal, rate: offered.rate ?? 0 }, verdicts, maxRate };
 }
 
 /** Returns the results with the short names of the sides, for every output but JSON. Equal names get a number. */
@@ -96,13 +104,17 @@ export function labelSides(results: RunResults): RunResults {
 
 /** Returns the outcomes of one side, or of all sides, in the order in which they were measured. */
 export function listOutcomes(
-  { cells, warmUps }: Pick<Results, 'cells' | 'warmUps'>,
+  { cells, warmUps, trials }: Pick<Results, 'cells' | 'warmUps' | 'trials'>,
   side?: number,
 ): (Outcome & { readonly row: string })[] {
   const isWanted = (_: unknown, at: number): boolean => side === undefined || at === side;
+  // The cell of a search repeats one of its trials.
+  const measured =
+    trials?.filter(isWanted).flatMap(own => own.map(trial => ({ ...trial, row: nameTrial(trial.rate) }))) ??
+    cells.flatMap(({ row, pairs }) => pairs.flatMap(pair => pair.filter(isWanted).map(each => ({ ...each, row }))));
   return [
     ...warmUps.filter(isWanted).flatMap(outcomes => outcomes.map(outcome => ({ ...outcome, row: 'warm-up' }))),
-    ...cells.flatMap(({ row, pairs }) => pairs.flatMap(pair => pair.filter(isWanted).map(each => ({ ...each, row })))),
+    ...measured,
   ].sort((left, right) => left.fromMs - right.fromMs);
 }
 
@@ -134,12 +146,16 @@ function renameEmbedded(name: string): string {
 }
 
 function renameSides(results: RunResults, rename: (name: string, side: number) => string): RunResults {
-  const { clusters, warmUps, cells, groups } = results;
-  const renameOutcome = (outcome: Outcome, side: number) => ({ ...outcome, target: rename(outcome.target, side) });
+  const { clusters, warmUps, cells, trials, groups } = results;
+  const renameOutcome = <Each extends Outcome>(outcome: Each, side: number) => ({
+    ...outcome,
+    target: rename(outcome.target, side),
+  });
   return {
     clusters: clusters.map((cluster, side) => ({ ...cluster, name: rename(cluster.name, side) })),
     warmUps: warmUps.map((outcomes, side) => outcomes.map(outcome => renameOutcome(outcome, side))),
     cells: cells.map(cell => ({ ...cell, pairs: cell.pairs.map(pair => pair.map(renameOutcome)) })),
+    ...(trials && { trials: trials.map((own, side) => own.map(trial => renameOutcome(trial, side))) }),
     ...(groups && { groups: groups.map(group => ({ ...group, sides: group.sides.map(rename) })) }),
   };
 }

@@ -13,12 +13,14 @@ import { countErrors, isGeneratorLimited, MIN_RATE_FRACTION, nounOf } from '../m
 import { listMemberEvents } from '../monitor.js';
 import { count, milliseconds } from '../numbers.js';
 import { type BenchProgram, describeSize } from '../programs.js';
+import { nameTrial } from '../search.js';
 import type { ClusterInfo } from '../target.js';
 import { type BaselineSummary, summarizeBaseline } from './baseline.js';
 import { listCaveats } from './caveats.js';
 import { listConditions } from './conditions.js';
 import { type BenchReport, describeSide, listOutcomes, type Report } from './report.js';
 import { compareSteps, listFailures, type ScriptSummary, summarizeScripts } from './script.js';
+import { compareMaxRates, summarizeSearch } from './search.js';
 import {
   createComparisonTable,
   createMatrixTables,
@@ -124,6 +126,10 @@ export function summarize(program: BenchProgram, report: Report): Summary {
   }
   const sides = report.clusters.map(({ name }) => name);
   const verdicts = report.verdicts.map((verdict, at) => summarizeVerdict(report, verdict, at % sides.length));
+  if (report.trials !== undefined) {
+    const subject = `${script ?? ''} --rate max`.trim();
+    return { ...common, subject, verdicts, tables: compareMaxRates(report), captions: [] };
+  }
   const figures = report.cells.map(cell => ({ ...toThroughput(cell), usesMedianPair: true }));
   const tables = sides.length > 1 ? [createComparisonTable('phase', sides, figures)] : [];
   const captions = [
@@ -142,6 +148,7 @@ function listShownOutcomes(report: BenchReport): [string, Outcome][] {
   }
   return verdicts.flatMap(({ offered, maximum }) => {
     const size = describeSize(report.plan, offered.valueBytes);
+    if (report.trials !== undefined) return [name(nameTrial(offered.rate), offered)];
     return [name(`offered${size}`, offered), ...(maximum ? [name(`maximum${size}`, maximum)] : [])];
   });
 }
@@ -172,6 +179,10 @@ export function listProblems({
 function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): VerdictSummary {
   const { isReached, shortfalls, offered, criteria, causes } = verdict;
   const cluster = report.clusters[side] as ClusterInfo;
+  const titleSuffix = describeSide(report, cluster.name) + describeSize(report.plan, offered.valueBytes);
+  if (report.trials !== undefined) {
+    return { verdict, titleSuffix, ...summarizeSearch(report, side, describeLoad(report.plan, cluster)) };
+  }
   const rate = count(offered.rate ?? 0);
   const noun = nounOf(offered);
   const load = `${rate} ${describeLoad(report.plan, cluster)}${describeSize(report.plan, offered.valueBytes, ' of ')}`;
@@ -203,7 +214,7 @@ function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): 
       ['criteria', criteria],
     ],
     phases: createPhaseTable(report, side, offered.valueBytes),
-    titleSuffix: describeSide(report, cluster.name) + describeSize(report.plan, offered.valueBytes),
+    titleSuffix,
   };
 }
 

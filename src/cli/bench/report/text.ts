@@ -6,6 +6,7 @@ import { count } from '../numbers.js';
 import type { BaselineSummary } from './baseline.js';
 import { LIMITS_TITLE, STAGES_TITLE, type Summary } from './summary.js';
 import type { Fact, Table } from './tables.js';
+import { describeOffered } from './verdicts.js';
 
 const COLUMNS = 80;
 const BAR_CELLS = 40;
@@ -33,7 +34,7 @@ export function formatSummary(summary: Summary, paint: Paint): string {
     ...verdicts.flatMap(({ headline, facts, verdict, phases }) => [
       wrapped(headline, COLUMNS).map(line => paint(verdict.isReached ? 'green' : 'red', line)),
       formatFacts(isSingle ? [...facts, ...conditions] : facts),
-      titled('Latency at the offered rate', formatHistogram(verdict.offered.histogram)),
+      titled(`Latency ${describeOffered(verdict)}`, formatHistogram(verdict.offered.histogram)),
       indent(formatTable(phases)),
     ]),
     ...(mode === 'operation'

@@ -5,6 +5,7 @@ import { combinePairs } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { describeGoal, findShortfalls, type Goal, nounOf } from '../method.js';
 import type { Results } from '../runner.js';
+import { concludeSearch } from '../search.js';
 
 export interface Verdict {
   readonly target: string;
@@ -18,8 +19,13 @@ export interface Verdict {
   readonly maximum?: Outcome;
   /** The likely reasons for the shortfalls, the most likely one first. Empty if the goal is reached. */
   readonly causes: readonly Cause[];
-  /** The limit of `maximum`. */
+  /** The limit of `maximum` or of `maxRate`. */
   readonly limit?: Limit;
+  /**
+   * Set for `--rate max`: the highest rate that has passed, or null if there is no maximum. With a maximum, the goal is
+   * reached, `offered` is the trial at that rate, and `causes` explain the miss at the next higher rate.
+   */
+  readonly maxRate?: number | null;
 }
 
 /** The limit of an operation's highest throughput. */
@@ -30,6 +36,7 @@ type Series = readonly { readonly runs: readonly Outcome[]; readonly combined: O
 
 /** Returns a verdict for each value size and side, in that order. */
 export function listVerdicts(goal: Goal, results: Results, wasMachineBusy: boolean): Verdict[] {
+  if (results.trials !== undefined) return listSearchVerdicts(goal, results, wasMachineBusy);
   return listSeries(results).map(([atRate, ...closed], at) => {
     const runs = atRate!.runs.toSorted((left, right) => right.latencyMs.p99 - left.latencyMs.p99);
     const offered = runs.find(run => findShortfalls(goal, run).length > 0) ?? atRate!.combined;
@@ -47,6 +54,36 @@ export function listVerdicts(goal: Goal, results: Results, wasMachineBusy: boole
       ...(closed.length > 0 && findMaximum(closed, wasMachineBusy)),
     };
   });
+}
+
+function listSearchVerdicts(goal: Goal, { trials = [], warmUps }: Results, wasMachineBusy: boolean): Verdict[] {
+  return trials.map((own, side) => {
+    const { maxRate, shown, miss } = concludeSearch(own);
+    const causes = findCauses({
+      // The control has no goal for its rate or its latency.
+      goal: miss.rate === undefined ? { ...goal, rate: 0, maxP99Ms: Infinity } : { ...goal, rate: miss.rate },
+      offered: miss,
+      warmUps: [...warmUps[side]!, ...own.slice(0, own.indexOf(miss))],
+      wasMachineBusy,
+    });
+    const { kind, evidence } = causes[0]!;
+    return {
+      target: shown.target,
+      isReached: maxRate !== null,
+      maxRate,
+      criteria: describeGoal(goal, nounOf(shown)),
+      shortfalls: shown.shortfalls,
+      offered: shown,
+      causes,
+      ...(maxRate !== null && { limit: { kind, evidence } }),
+    };
+  });
+}
+
+/** Returns the load of a verdict's `offered`, as the end of a title. */
+export function describeOffered({ maxRate }: Verdict): string {
+  if (maxRate === undefined) return 'at the offered rate';
+  return maxRate === null ? 'in the last trial' : 'at the maximum rate';
 }
 
 /** Returns a limit for each value size and side of a closed loop whose resources were recorded. */
