@@ -191,7 +191,6 @@ export const benchHelp: HelpText = {
   examples: [
     'kvorum bench --running --html report.html',
     'kvorum bench --script jobs.mjs --rate 3000',
-    'kvorum bench --rate max --max-p99 50',
     'kvorum bench put --clients 1,100 --val-size 256,100000',
   ],
   groups: { Target: targetFlags, Load: loadFlags, Output: outputFlags },
