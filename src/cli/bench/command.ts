@@ -97,7 +97,7 @@ async function run(program: BenchProgram, values: Values, print: Printer, trapSi
   };
   signal.addEventListener('abort', () => {
     exitIfInterrupted();
-    options.warn("deleting the run's keys; press Ctrl-C again to exit immediately");
+    options.warn('cleaning up; press Ctrl-C again to exit immediately');
   });
   const otherLoad = [await sampleOtherLoad()];
   const sampleMachine = async (pids: readonly number[]) => void otherLoad.push(await sampleOtherLoad(pids));

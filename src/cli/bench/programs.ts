@@ -173,7 +173,7 @@ function createSearchProgram(values: Values, words: readonly string[]): GoalProg
     if (createPlan(fixed, words).operation !== 'put') throw refuseMaxRate(name);
     rejectFlags(values, ['script'], 'bench put');
   }
-  rejectFlags(values, ['total', 'cold', 'pairs'], '--rate max');
+  rejectFlags(values, ['total', 'cold', 'pairs', 'gate'], '--rate max');
   const list = (['clients', 'val-size'] as const).find(flag => values[flag]?.includes(','));
   if (list !== undefined) throw invalidOption(`--rate max takes one --${list}, got ${values[list]}; run it for each`);
   const { script } = values;

@@ -45,7 +45,9 @@ export function summarizeScripts(outcomes: readonly (readonly [name: string, out
 }
 
 /** Returns the comparison of the two sides for each step, or nothing without steps or a second side. */
-export function compareSteps({ cells, clusters }: Results): ScriptSummary[] {
+export function compareSteps({ cells, clusters, trials }: Results): ScriptSummary[] {
+  // The latencies of two searches belong to different rates.
+  if (trials !== undefined) return [];
   const figures = cells.flatMap(cell =>
     listStepNames(cell).flatMap(step =>
       STATISTICS.map(({ statistic, unit, read }) => ({
