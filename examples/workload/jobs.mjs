@@ -3,7 +3,7 @@
  *
  *     kvorum bench --script jobs.mjs --rate 1000
  *
- * The variable MISTAKE adds one of the mistakes that docs/workload.md diagnoses: hot-key, slow-range or leak.
+ * The variable MISTAKE adds a common mistake: hot-key, slow-range or leak.
  */
 
 /** @typedef {import('kvorum/client').Lease} Lease */

@@ -27,7 +27,7 @@ const durations = new Histogram({
 });
 
 export async function startReplica({ prefix, ...connection }: ReplicaOptions, port = 0): Promise<Replica> {
-  const client = connect(connection).namespace(prefix);
+  const client = connect({ name: 'flags', ...connection }).namespace(prefix);
   try {
     const flags = await Flags.open(client);
     const server = createServer(async (request, response) => {

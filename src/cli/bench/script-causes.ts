@@ -43,8 +43,12 @@ export function findManyCalls({ script, requests }: Outcome, latencyMs: number):
 }
 
 /** Returns failed comparisons that are so frequent that the script must have repeated its transactions. */
-export function findContention({ script, requests }: Outcome): Cause | undefined {
-  const { calls = 0, failedComparisons = 0 } = script?.methods.find(({ method }) => method === 'Txn') ?? {};
+export function findContention({ script, requests, started }: Outcome): Cause | undefined {
+  // kvorum counts them for every client. On etcd, only those of `client` are known.
+  const { calls = 0, failedComparisons = 0 } =
+    script?.failedComparisons === undefined
+      ? (script?.methods.find(({ method }) => method === 'Txn') ?? {})
+      : { calls: (script.work?.methods.Txn ?? 0) * started, failedComparisons: script.failedComparisons };
   if (failedComparisons <= requests || failedComparisons < calls * CONTENDED_FRACTION) return undefined;
   return {
     kind: 'contention',

@@ -27,6 +27,8 @@ export interface ScriptOutcome extends Omit<ScriptResult, 'callFailures'> {
   /** True if `failures` do not fail the run. */
   readonly allowsErrors: boolean;
   readonly work?: Work | undefined;
+  /** The transactions whose comparison has failed. Undefined for etcd, which does not count them. */
+  readonly failedComparisons?: number | undefined;
   /** The rate of the requests that write, as docs/metrics.md defines them. */
   readonly writesPerSecond?: number | undefined;
   /** The growth of the space that the store uses. */
@@ -54,6 +56,7 @@ const REQUESTS = /^etcd_server_request_duration_seconds_count\{/;
 const WRITES = new RegExp(`${REQUESTS.source}(?=.*success="true").*type="(${WRITING_METHODS.join('|')})"`);
 /** The writes of an older etcd, which include the transactions that only read. */
 const HANDLED = new RegExp(`^grpc_server_handled_total\\{grpc_code="OK",grpc_method="(${WRITING_METHODS.join('|')})"`);
+const FAILED_COMPARISONS = /^kvorum_txn_failed_comparisons_total$/;
 const SIZE_IN_USE = /^etcd_mvcc_db_total_size_in_use_in_bytes$/;
 /** A member updates its size once per tick, so a shorter phase may see none of its own growth. */
 const GROWTH_SECONDS_MIN = 1;
@@ -71,6 +74,7 @@ export function toScriptOutcome(readings: ScriptReadings): ScriptOutcome {
     failures: listFailures(readings),
     allowsErrors,
     work: calculateWork(interval, iterations, sizes),
+    failedComparisons: add(FAILED_COMPARISONS),
     writesPerSecond: writes && writes / seconds,
     growthBytesPerSecond: growths.length === 0 ? undefined : Math.max(...growths) / seconds,
   };

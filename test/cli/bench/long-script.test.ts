@@ -177,7 +177,7 @@ test('Ctrl-C tears a script down, and deletes its keys and leases', async t => {
   );
 });
 
-test('the job queue of the guide makes the same calls and writes on kvorum and on etcd', async t => {
+test('the job queue makes the same calls and writes on kvorum and on etcd', async t => {
   const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const flags = ['--script', JOBS, '--vs', etcd.server, '--members', '1', '--pairs', '2', '--total', '20'];
@@ -207,7 +207,7 @@ test('the scripts in the text of the guide write, and leave no key', async t => 
   assert.deepEqual([writes, (await client.getAll({ prefix: '' })).count], [[10, 5], 0]);
 });
 
-test("the guide's hot key is named as contention", async t => {
+test("the job queue's hot key is named as contention", async t => {
   const { cwd } = await startInFolder(t);
   const flags = ['--script', JOBS, '--running', '--total', '60', '--clients', '30'];
   const { report } = await bench(cwd, flags, { MISTAKE: 'hot-key' });

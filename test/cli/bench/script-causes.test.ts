@@ -40,6 +40,13 @@ const CASES: readonly (readonly [string, Partial<ScriptOutcome>, Partial<Outcome
   ['many fast calls', { methods: [call('Put', 40, 5)] }, {}, 'script', 'unknown'],
   ['repeated transactions', { methods: [call('Txn', 2.5, 80, 1.5)] }, BUSY_SERVER, 'contention thread', 'contention'],
   ['comparisons that fail and are not repeated', { methods: [call('Txn', 1, 200, 0.9)] }, {}, 'unknown', 'unknown'],
+  [
+    "another client's repeated transactions",
+    { methods: [], failedComparisons: 2 * ITERATIONS, work: { requests: 3, methods: { Txn: 3 }, bytes: 0 } },
+    {},
+    'contention',
+    'contention',
+  ],
   ['retries with pauses', { methods: [call('Txn', 3, 5, 2)], earlierIterations: 0 }, {}, 'contention', 'contention'],
   ['one slow method', { methods: [call('Put', 1, 10), call('Range', 1, 190)] }, {}, 'method', 'unknown'],
   ['two slow methods', { methods: [call('Put', 1, 60), call('Range', 1, 140)] }, {}, 'unknown', 'unknown'],
