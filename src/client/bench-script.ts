@@ -45,7 +45,7 @@ export interface BenchIterationContext<Data = undefined> {
  * @param run - The work to measure.
  * @returns A promise that settles as `run` does.
  * @example
- * const flag = await step('read flag', () => service.fetch('/flags/a'));
+ * const flag = await step('read flag', () => service.readFlag('a'));
  */
 export type BenchStep = <Result>(name: string, run: () => Result | PromiseLike<Result>) => Promise<Result>;
 

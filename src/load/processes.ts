@@ -15,7 +15,7 @@ export function cpuMicros(pids: readonly number[]): number | undefined {
   return ticks * CLOCK_TICK_MS * 1_000;
 }
 
-/** Returns the CPU time of a session's processes and their descendants in microseconds, including those that have exited. */
+/** Returns the CPU time of a session's processes and their descendants in microseconds, also of exited ones. */
 export function treeCpuMicros(sessionId: number): number | undefined {
   const stats = listProcessStats();
   const tree = new Set(stats.filter(stat => stat.sessionId === sessionId));

@@ -13,7 +13,7 @@ export interface Work {
   readonly requests: number;
   /** The requests by the name of their gRPC method, the most frequent first. */
   readonly methods: Readonly<Record<string, number>>;
-  /** The keys in the ranges that were read, including those beyond a limit. Undefined for etcd, which does not count them. */
+  /** The keys in the ranges that were read, including those beyond a limit. etcd does not count them. */
   readonly keysRead?: number | undefined;
   /** The size of the requests and their responses, including watch events, without the headers of the responses. */
   readonly bytes: number;

@@ -54,7 +54,7 @@ export function openScriptWorkload(target: Target, clients: number): Workload {
   return { clients, connections: 1, setupErrors: [], run, close() {} };
 }
 
-/** Rejects with StartError if the cluster has got no request since the script was started. `metrics` are the current ones. */
+/** Rejects with StartError if the current `metrics` show no request since the script was started. */
 export async function requireRequest(target: Target, metrics: readonly Metrics[]): Promise<void> {
   const script = target.script!;
   if (countRequests([target.metricsBeforeScript, metrics]) !== 0) return;

@@ -7,7 +7,7 @@ export interface CallFailures {
   /** The calls of `client` that have failed. */
   failed: number;
   firstError?: string | undefined;
-  /** The errors that a member may have counted, but that are no failures: canceled calls, and attempts that were retried. */
+  /** The canceled calls and retried attempts. They are no failures, but a member may have counted an error. */
   excused: number;
 }
 

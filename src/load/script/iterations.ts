@@ -27,7 +27,7 @@ interface Iteration {
 const PUMP_MS_MAX = 50;
 /** Bounds the memory of a script that does not await its calls. */
 const PENDING_CALLS_MAX = 200_000;
-const TOO_MANY_CALLS = `more than ${plural(PENDING_CALLS_MAX, 'call')} of \`client\` are pending; await each call, or lower --clients`;
+const TOO_MANY_CALLS = `more than ${plural(PENDING_CALLS_MAX, 'call')} are pending; await each call, or lower --clients`;
 const TIMEOUT_MESSAGE = `did not end within ${RESPONSE_TIMEOUT_MS / 1_000} s`;
 
 export class Iterations implements Load {

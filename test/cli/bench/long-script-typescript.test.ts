@@ -7,14 +7,15 @@ import { packageRoot } from '../../support/package-root.js';
 import { bench, countCalls, startInFolder } from './script-support.js';
 
 const STRIPS_TYPES = Boolean((process.features as { typescript?: unknown }).typescript);
-const TYPED_PUT = "export default ({ client }: { client: any }) => client.put('a', 'b');";
+const TYPED_PUT = "export default ({ client }: BenchIterationContext) => client.put('a', 'b');";
 const PROJECT = {
   'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./src/*"] } } } // A comment.',
   'src/state.ts': "export enum State { On = 'on' }",
-  'src/flags.ts': "import { State } from './state';\nexport const put = (client: any) => client.put('a', State.On);",
+  'src/flags.ts':
+    "import { State } from './state';\nexport const put = (client: EtcdClient) => client.put('a', State.On);",
   'load.ts': `import { put } from '@/flags';
     export const setup = (): typeof put => put;
-    export default ({ client, data }: any) => data(client);`,
+    export default ({ client, data }: BenchIterationContext<typeof put>) => data(client);`,
 };
 
 /** Saves the files in a folder below the current one, and measures the last of them. */

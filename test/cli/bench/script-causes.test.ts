@@ -95,7 +95,7 @@ test('every output of a script has its methods, its growth, and its first error 
   }
 });
 
-test('every output of a script has its steps, its work and its failures as text, and compares the steps of two sides', () => {
+test('every output of a script has its steps, work and failures as text, and compares the steps of two sides', () => {
   const { latencyMs } = OUTCOME;
   const script: ScriptOutcome = {
     ...SCRIPT,

@@ -72,7 +72,8 @@ function describeWork(baseline: BaselineResult): Fact[] {
   if (work.length === 0) {
     return [['not compared', "the work per iteration: both runs need this release, and the members' /metrics"]];
   }
-  const limits = `${percent(COUNT_TOLERANCE.fraction)} more requests and keys, and ${percent(BYTES_TOLERANCE.fraction)} more bytes`;
+  const counts = `${percent(COUNT_TOLERANCE.fraction)} more requests and keys`;
+  const limits = `${counts}, and ${percent(BYTES_TOLERANCE.fraction)} more bytes`;
   const hasKeys = work.some(({ name }) => name === 'keys read');
   return [
     ['work', isJudged(baseline) ? `may have ${limits}` : 'not judged; add --gate work or --tolerance'],
