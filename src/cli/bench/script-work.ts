@@ -48,22 +48,25 @@ const STATUS_RESPONSES = /^grpc_server_handled_total\{(?=.*grpc_code="OK").*grpc
 const BYTES = /^etcd_network_client_grpc_(received|sent)_bytes_total$/;
 const KEYS_READ = /^kvorum_keys_read_total$/;
 
-/** Returns the number of requests, or undefined without metrics. */
+/** Returns undefined without metrics, and if a member has served them only once, so that its requests are unknown. */
 export function countRequests(interval: Interval): number | undefined {
-  return sumIncreases(interval, RECEIVED);
+  const [before, after] = interval;
+  const isComplete = after.every(({ size }, at) => (size === 0) === (before[at]!.size === 0));
+  return isComplete ? sumIncreases(interval, RECEIVED) : undefined;
 }
 
-/** Returns undefined without metrics. */
+/** Returns undefined if the requests are unknown. */
 export function calculateWork(interval: Interval, iterations: number, sizes: ResponseSizes): Work | undefined {
   const bytes = sumIncreases(interval, BYTES);
-  if (bytes === undefined || iterations === 0) return undefined;
+  const requests = countRequests(interval);
+  if (bytes === undefined || requests === undefined || iterations === 0) return undefined;
   const keysRead = sumIncreases(interval, KEYS_READ);
   const polledBytes = (sumIncreases(interval, STATUS_RESPONSES) ?? 0) * sizes.statusBytes;
   // The events of a watch share a response, and its header, more often on a slow machine.
   const headerBytes = (sumIncreases(interval, SENT) ?? 0) * sizes.headerBytes;
   const methods = [...groupIncreases(interval, RECEIVED)].sort(([, left], [, right]) => right - left);
   return {
-    requests: (countRequests(interval) ?? 0) / iterations,
+    requests: requests / iterations,
     methods: Object.fromEntries(methods.map(([method, count]) => [method, count / iterations])),
     keysRead: keysRead && keysRead / iterations,
     bytes: Math.max(0, bytes - polledBytes - headerBytes) / iterations,

@@ -78,6 +78,7 @@ test("the work of an iteration adds up all members, without the run's own pollin
     bytes: 60,
   });
   assert.deepEqual([read([{ up: 1 }], [member]).work?.keysRead, read([{}], [{}]).work], [undefined, undefined]);
+  assert.equal(read([{ up: 1 }, { up: 1 }], [member, {}]).work, undefined, 'a member has stopped');
 });
 
 for (const [condition, errors, known, counts] of [

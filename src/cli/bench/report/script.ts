@@ -96,7 +96,9 @@ function describeWork({ requests, methods, keysRead, bytes }: Work): Fact[] {
 function listFacts({ serverMicros, generator }: Outcome, script: ScriptOutcome): Fact[] {
   const { work, writesPerSecond, growthBytesPerSecond } = script;
   return [
-    ...(work === undefined ? [['requests', 'unknown without /metrics'] as const] : describeWork(work)),
+    ...(work === undefined
+      ? [['requests', 'unknown without the /metrics of every member'] as const]
+      : describeWork(work)),
     ['writes', writesPerSecond === undefined ? 'unknown without /metrics' : `${count(writesPerSecond)}/s`],
     ['server', serverMicros === undefined ? 'CPU time unknown' : `${count(serverMicros)} µs of CPU time per iteration`],
     ['thread', `the script's thread was ${percent(generator.utilization)} busy`],

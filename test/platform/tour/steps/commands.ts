@@ -204,6 +204,19 @@ export const COMMAND_STEPS = {
     await killed.stop('SIGKILL');
     await eventually(list, names => names.length === 0);
   },
+
+  /** A script runs in a process of its own, which must start, print and end. */
+  async 'bench-script'() {
+    const source = [
+      "import { writeFileSync } from 'node:fs';",
+      "export default ({ client, step }) => step('put', () => client.put('a', 'b')).then(() => console.log('put'));",
+      "export const teardown = () => writeFileSync('torn down', '');",
+    ];
+    writeFileSync('l o a d.mjs', source.join('\r\n'));
+    await kvorum(['bench', '--script', 'l o a d.mjs', '--members', '1', '--total', '5', '--json', 'script.json']);
+    const { script } = JSON.parse(readFileSync('script.json', 'utf8')).outcomes[0];
+    assert.deepEqual([script.steps[0].calls, script.work.methods, existsSync('torn down')], [5, { Put: 1 }, true]);
+  },
 };
 
 /** Returns a command that runs a script. On Windows it is a batch file, so the script is a grandchild. */
