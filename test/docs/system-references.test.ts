@@ -111,6 +111,9 @@ const THIRD_PARTY_FLAGS = new Set([
   'max-semi-space-size',
   // npm version
   'no-git-tag-version',
+  // npm pack
+  'silent',
+  'ignore-scripts',
   // npm 12
   'allow-git',
   // scripts/test-file.js

@@ -51,7 +51,7 @@ export class LiveView {
   }
 
   #show(progress: LoadProgress | undefined): void {
-    // The thread of a script may not have reported since the last time.
+    // The process of a script may not have reported since the last time.
     if (progress === undefined || progress.elapsedMs === this.#last.elapsedMs) return;
     const { elapsedMs, share, succeeded, failed, p50Ms, p99Ms } = progress;
     const rate = ((succeeded - this.#last.succeeded) * 1000) / (elapsedMs - this.#last.elapsedMs);
