@@ -51,7 +51,10 @@ export async function runBlocks(
   const ports = portsOf(cluster.endpoints);
   const shared = sandbox.checkout();
   // Blocks for test runners need the runner's types. test/package/long-runners.test.ts compiles equivalent code.
-  const programs = blocks.filter(block => isProgram(block) && block.settings.get('not-run') !== 'runner');
+  // The workload example needs its own path aliases.
+  const programs = blocks.filter(
+    block => isProgram(block) && !/^(runner|workload)$/.test(block.settings.get('not-run') ?? ''),
+  );
   const { files, errors } = await sandbox.compile(programs, ports);
 
   const runProgram = async (t: TestContext, block: Block): Promise<void> => {

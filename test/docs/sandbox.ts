@@ -28,6 +28,7 @@ export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   runner: 'test/package/long-runners.test.ts runs equivalent code in separate projects',
   session: 'test/docs/long-etcd-under-kubernetes.test.ts runs these blocks in one shell',
   suite: 'runs the test suite itself',
+  workload: 'test/package/long-workload-example.test.ts compiles and runs this file in its project',
 };
 
 /** Maps the ports in the documentation to the free ports that replace them. */

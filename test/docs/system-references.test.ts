@@ -181,7 +181,8 @@ test('every flag in the documentation exists, and every flag is documented', () 
 });
 
 /** Text in the source that names the flag of another program, or a CSS variable. */
-const OTHER_FLAGS = /useradd --system|enable --now|--external:|unknown flag: --\S+|PROGRAM --endpoints|--[a-z]+: /g;
+const OTHER_FLAGS =
+  /useradd --system|enable --now|--save-dev|--external:|unknown flag: --\S+|PROGRAM --endpoints|--[a-z]+: /g;
 
 test('every flag that a message advises exists, in the command that the message names or belongs to', () => {
   const paths = readdirSync(join(packageRoot, 'src'), { recursive: true, encoding: 'utf8' });
