@@ -151,7 +151,7 @@ export class Lease implements AsyncDisposable {
   readonly #context: LeaseContext;
   readonly #lost = new AbortController();
   #isKeptAlive = true;
-  /** Whether the server has confirmed a revocation. Another one would fail, as with `await using` after `revoke()`. */
+  /** Whether the last revocation was confirmed. `revoke()` ignores it, because a restore can bring the lease back. */
   #isRevoked = false;
   #validity: Readonly<LeaseValidity> | undefined;
 
@@ -239,7 +239,7 @@ export class Lease implements AsyncDisposable {
 
   /** Revokes the lease at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
-    return this.revoke();
+    return this.#isRevoked ? Promise.resolve() : this.revoke();
   }
 
   /** Returns `id`, as a decimal string, and `ttlSeconds` for `JSON.stringify`. */
@@ -271,7 +271,6 @@ export class Lease implements AsyncDisposable {
 
   async #revoke(options: CallOptions | undefined): Promise<void> {
     checkOptions(options, CALL_OPTIONS);
-    if (this.#isRevoked) return;
     const wasKeptAlive = this.#isKeptAlive;
     if (wasKeptAlive) this.#context.keeper.drop(this.id);
     this.#markLost('it was revoked');
@@ -279,7 +278,7 @@ export class Lease implements AsyncDisposable {
       await revokeLease(this.#context.channel, this.id, options, this.#context.lockName);
       this.#isRevoked = true;
     } catch (error) {
-      this.#isRevoked ||= error instanceof EtcdError && error.code === GrpcCode.NotFound;
+      this.#isRevoked = error instanceof EtcdError && error.code === GrpcCode.NotFound;
       if (this.#isRevoked) return;
       // The lease may still exist, and must then expire.
       if (wasKeptAlive) this.#context.keeper.release(this.id);

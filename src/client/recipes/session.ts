@@ -66,6 +66,7 @@ class DedicatedLeaseSession implements Session {
   readonly lost: AbortSignal;
   readonly ttlSeconds: number;
   readonly #context: QueueContext;
+  #isRevoked = false;
 
   constructor(context: QueueContext, lease: Lease) {
     this.lost = lease.lost;
@@ -91,10 +92,12 @@ class DedicatedLeaseSession implements Session {
     return this.#revoke({ signal, ...retryLimits(undefined, this.ttlSeconds), inBackground: true }).catch(() => {});
   }
 
-  #revoke(policy: RetryPolicy): Promise<void> {
-    return retryTransient(clockOf(this.#context.channel), Method.LeaseRevoke, policy, options =>
+  async #revoke(policy: RetryPolicy): Promise<void> {
+    if (this.#isRevoked) return;
+    await retryTransient(clockOf(this.#context.channel), Method.LeaseRevoke, policy, options =>
       this.lease.revoke(options),
     );
+    this.#isRevoked = true;
   }
 }
 

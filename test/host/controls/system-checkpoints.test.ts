@@ -44,6 +44,18 @@ test('restore() repeatedly returns keys, revisions, leases, users and roles to t
   assert.equal((await client.get('kept'))?.version, 3);
 });
 
+test('revoke() revokes a lease again after a restore has brought it back', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  const lease = await client.lease({ ttlSeconds: 600 });
+  const checkpoint = await cluster.checkpoint();
+  await lease.revoke();
+  await checkpoint.restore();
+  assert.deepEqual(await client.leases(), [lease.id]);
+  await lease.revoke();
+  assert.deepEqual(await client.leases(), []);
+});
+
 test('restoring an earlier checkpoint releases later ones, and a released one cannot be restored', async t => {
   const cluster = await startTestCluster(t);
   const client = cluster.client();
