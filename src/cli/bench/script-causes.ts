@@ -46,9 +46,9 @@ export function findManyCalls({ script, requests }: Outcome, latencyMs: number):
 export function findContention({ script, requests, started }: Outcome): Cause | undefined {
   // kvorum counts them for every client. On etcd, only those of `client` are known.
   const { calls = 0, failedComparisons = 0 } =
-    script?.failedComparisons === undefined
+    script?.failedComparisons === undefined || script.work === undefined
       ? (script?.methods.find(({ method }) => method === 'Txn') ?? {})
-      : { calls: (script.work?.methods.Txn ?? 0) * started, failedComparisons: script.failedComparisons };
+      : { calls: (script.work.methods.Txn ?? 0) * started, failedComparisons: script.failedComparisons };
   if (failedComparisons <= requests || failedComparisons < calls * CONTENDED_FRACTION) return undefined;
   return {
     kind: 'contention',

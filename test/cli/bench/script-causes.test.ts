@@ -47,6 +47,7 @@ const CASES: readonly (readonly [string, Partial<ScriptOutcome>, Partial<Outcome
     'contention',
     'contention',
   ],
+  ['failed comparisons among unknown requests', { failedComparisons: 2 * ITERATIONS }, {}, 'unknown', 'unknown'],
   ['retries with pauses', { methods: [call('Txn', 3, 5, 2)], earlierIterations: 0 }, {}, 'contention', 'contention'],
   ['one slow method', { methods: [call('Put', 1, 10), call('Range', 1, 190)] }, {}, 'method', 'unknown'],
   ['two slow methods', { methods: [call('Put', 1, 60), call('Range', 1, 140)] }, {}, 'unknown', 'unknown'],

@@ -146,6 +146,16 @@ test('--gate work accepts a slow run, but not a failed iteration or unknown work
   assert.deepEqual([codes, compare(['--tolerance', '25'], slow).code], [[0, 1, 1], 1]);
 });
 
+test('--gate work fails if the work of one row is unknown', () => {
+  const flags = ['--script', import.meta.filename, '--clients', '1,10'];
+  const { report: earlier } = render(flags, withWork({}));
+  const judge = (second: Partial<Work> | undefined) =>
+    render([...flags, '--baseline', 'old.json', '--gate', 'work'], at => withWork(at === 0 ? {} : second)(), {
+      earlier,
+    }).code;
+  assert.deepEqual([judge({}), judge(undefined)], [0, 1]);
+});
+
 test('--gate work accepts one more request per second on watch streams', () => {
   const judge = (watches: number) => {
     const now = withWork({ methods: { ...WORK.methods, Watch: watches } }, { seconds: 10, started: 100 });
