@@ -128,15 +128,8 @@ function findQuota({ isCutShort }: Outcome): Cause | undefined {
 }
 
 function findErrors(outcome: Outcome, tolerated = 0): Cause | undefined {
-  if (countErrors(outcome) <= tolerated) {
-    const failures = describeScriptFailures(outcome);
-    if (failures.length === 0 || countErrors(outcome) > 0) return undefined;
-    return {
-      kind: 'errors',
-      evidence: `${failures.join(' and ')}, although no iteration threw an error`,
-      nextStep: 'read the errors below, and add --allow-errors if the script expects them',
-    };
-  }
+  if (countErrors(outcome) === 0) return findCaughtErrors(outcome);
+  if (countErrors(outcome) <= tolerated) return undefined;
   return {
     kind: 'errors',
     evidence:
@@ -144,6 +137,16 @@ function findErrors(outcome: Outcome, tolerated = 0): Cause | undefined {
         ? 'the cluster rejected writes, or a member was unavailable'
         : 'iterations threw errors, or did not end',
     nextStep: 'read the errors and events below',
+  };
+}
+
+function findCaughtErrors(outcome: Outcome): Cause | undefined {
+  const failures = describeScriptFailures(outcome);
+  if (failures.length === 0) return undefined;
+  return {
+    kind: 'errors',
+    evidence: `${failures.join(' and ')}, although no iteration threw an error`,
+    nextStep: 'read the errors below, and add --allow-errors if the script expects them',
   };
 }
 

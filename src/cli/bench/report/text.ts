@@ -42,13 +42,7 @@ export function formatSummary(summary: Summary, paint: Paint): string {
       : [...tables.map(formatMarkdownTable), captions]),
     ...scripts.map(({ title, tables, facts }) => {
       const parts = [...tables.map(table => indent(formatTable(table))), formatFacts(facts)];
-      return [
-        title,
-        parts
-          .map(lines => lines.join('\n'))
-          .join('\n\n')
-          .trimEnd(),
-      ];
+      return [title, ...parts.flatMap((lines, at) => (at > 0 && lines.length > 0 ? ['', ...lines] : lines))];
     }),
     titled(STAGES_TITLE, stages.rows.length === 0 ? [] : indent(formatTable(stages))),
     titled(LIMITS_TITLE, formatFacts(limits)),
