@@ -10,12 +10,17 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { connect } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
+import { Workspace } from '../../src/host/workspace/workspace.js';
+import { launchMembers, type MemberProcess } from '../../src/real-etcd/launcher.js';
+import { readEtcdProgram } from '../../src/real-etcd/program.js';
 import { readOutput } from './command.js';
 import { removeDirectory, temporaryDirectory } from './directory.js';
 import { assertPeersAllowed, missingPeer, PEERS_HINT } from './peers.js';
 import { startServer } from './server.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from './timeouts.js';
+import { eventually } from './wait.js';
 
 export const ETCD_RELEASES = ['3.4', '3.7'] as const;
 export type EtcdVersion = (typeof ETCD_RELEASES)[number];
@@ -63,14 +68,8 @@ export interface StartEtcdOptions {
   readonly tls?: readonly string[] | undefined;
 }
 
-/** Both releases print this once the member has joined a cluster that has a leader and listens for clients. */
+/** etcd prints this once the member has joined a cluster that has a leader and listens for clients. */
 const READY_PATTERN = /serving client traffic (in)?securely/;
-/**
- * A new member of the reference release raises its storage version in the background, sometimes 4 s after it serves
- * clients. Until it prints this, its status and snapshots have an older version, or none.
- */
-const STORAGE_UPDATED_PATTERN = `"new-storage-version":"${REFERENCE_RELEASE}.0"`;
-const START_ATTEMPTS_MAX = 5;
 
 const found = new Map<EtcdVersion, Promise<EtcdBinaries | undefined>>();
 
@@ -100,17 +99,49 @@ export async function requireEtcd(
 
 /** Starts a cluster and resolves when every member serves clients. Throws when the release is not available. */
 export async function startEtcd(options: StartEtcdOptions): Promise<EtcdCluster> {
-  const { version = REFERENCE_RELEASE } = options;
+  const { version = REFERENCE_RELEASE, parentDirectory: parent, flags = [], tls } = options;
   const binaries = await findEtcd(version);
   if (binaries === undefined) throw new Error(`etcd ${version} is not available; ${PEERS_HINT}`);
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await startOnce(binaries, options);
-    } catch (error) {
-      // Free ports are found by binding and releasing them, so another process may have taken one since.
-      if (attempt === START_ATTEMPTS_MAX || !String(error).includes('address already in use')) throw error;
-    }
+  const workspace = new Workspace('etcd');
+  const directory = temporaryDirectory(undefined, { parent });
+  const stop = () => workspace.close().finally(() => removeDirectory(directory));
+  try {
+    const processes = await launchMembers(workspace, {
+      program: [binaries.server],
+      ports: Array.from({ length: options.members }, () => 0),
+      flags: [...flags, ...(tls ?? [])],
+      directory,
+      ...(tls && { tls: {}, secondPort: 'plain' }),
+    });
+    if (version === REFERENCE_RELEASE) await Promise.all(processes.map(waitForStorageVersion));
+    const members = processes.map(({ name, clientUrl, dataDirectory, subprocess }) => {
+      return { name, endpoint: new URL(clientUrl).host, dataDirectory, pid: subprocess.pid as number };
+    });
+    const restart = (member: MemberProcess): Promise<void> => {
+      member.restart();
+      return member.waitUntilServing();
+    };
+    return {
+      binaries,
+      members,
+      endpoints: members.map(member => member.endpoint),
+      kill: member => processes[member]!.subprocess.stop(),
+      restart: member => restart(processes[member]!),
+      stop,
+    };
+  } catch (error) {
+    await stop();
+    throw error;
   }
+}
+
+/**
+ * A new member of the reference release raises its storage version in the background, sometimes 4 s after it serves
+ * clients. Until then, its status and snapshots have an older version, or none.
+ */
+async function waitForStorageVersion({ internalUrl }: MemberProcess): Promise<void> {
+  using client = connect({ endpoints: internalUrl });
+  await eventually(async () => (await client.status()).storageVersion === `${REFERENCE_RELEASE}.0`);
 }
 
 /** Starts a voter and a learner for one test, and returns their endpoints; undefined if the test was skipped. */
@@ -120,91 +151,18 @@ export async function startEtcdWithLearner(t: TestContext): Promise<{ voter: str
   t.after(stop);
   const voter = endpoints[0] as string;
   const [endpoint, peer] = (await freePorts(2)).map(port => `127.0.0.1:${port}`) as [string, string];
-  const plan = { name: 'learner', endpoint, peerUrl: `http://${peer}`, dataDirectory: temporaryDirectory(t) };
-  const add = ['member', 'add', plan.name, '--learner', `--peer-urls=${plan.peerUrl}`];
+  const add = ['member', 'add', 'learner', '--learner', `--peer-urls=http://${peer}`];
   const added = await readOutput(binaries.control, [`--endpoints=${voter}`, ...ETCDCTL_TIMEOUT_FLAGS, ...add]);
-  const initialCluster = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)?.[1] as string;
-  const flags = serverFlags(plan, initialCluster, { members: 1, flags: ['--initial-cluster-state=existing'] });
+  const flags = [
+    '--name=learner',
+    `--data-dir=${temporaryDirectory(t)}`,
+    ...['listen-client', 'advertise-client'].map(kind => `--${kind}-urls=http://${endpoint}`),
+    ...['listen-peer', 'initial-advertise-peer'].map(kind => `--${kind}-urls=http://${peer}`),
+    `--initial-cluster=${/ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)?.[1]}`,
+    '--initial-cluster-state=existing',
+  ];
   await startServer(t, binaries.server, flags, READY_PATTERN);
   return { voter, learner: `http://${endpoint}` };
-}
-
-interface MemberPlan {
-  readonly name: string;
-  readonly endpoint: string;
-  readonly peerUrl: string;
-  readonly dataDirectory: string;
-}
-
-async function startOnce(binaries: EtcdBinaries, options: StartEtcdOptions): Promise<EtcdCluster> {
-  const directory = temporaryDirectory(undefined, { parent: options.parentDirectory });
-  const ports = await freePorts(options.members * 2);
-  const plans = Array.from({ length: options.members }, (_, i) => ({
-    name: `m${i + 1}`,
-    endpoint: `127.0.0.1:${ports[i * 2]}`,
-    peerUrl: `http://127.0.0.1:${ports[i * 2 + 1]}`,
-    dataDirectory: join(directory, `m${i + 1}`),
-  }));
-  const initialCluster = plans.map(plan => `${plan.name}=${plan.peerUrl}`).join(',');
-  const start = (plan: MemberPlan) =>
-    startServer(undefined, binaries.server, serverFlags(plan, initialCluster, options), READY_PATTERN);
-  const outcomes = await Promise.allSettled(plans.map(start));
-  const servers = outcomes.flatMap(outcome => (outcome.status === 'fulfilled' ? [outcome.value] : []));
-  const stop = async () => {
-    await Promise.all(servers.map(server => server.stop()));
-    removeDirectory(directory);
-  };
-  try {
-    const failed = outcomes.find(outcome => outcome.status === 'rejected');
-    if (failed !== undefined) throw failed.reason;
-    if (binaries.release === REFERENCE_RELEASE)
-      await Promise.all(servers.map(server => server.waitForLine(STORAGE_UPDATED_PATTERN)));
-  } catch (error) {
-    await stop();
-    throw error;
-  }
-  const members = plans.map(({ name, endpoint, dataDirectory }, i) => ({
-    name,
-    endpoint,
-    dataDirectory,
-    pid: servers[i]?.pid ?? 0,
-  }));
-  return {
-    binaries,
-    members,
-    endpoints: members.map(member => member.endpoint),
-    kill: async member => void (await servers[member]!.stop()),
-    restart: async member => {
-      servers[member] = await start(plans[member]!);
-    },
-    stop,
-  };
-}
-
-function serverFlags(plan: MemberPlan, initialCluster: string, { flags = [], tls }: StartEtcdOptions): string[] {
-  const url = `${tls === undefined ? 'http' : 'https'}://${plan.endpoint}`;
-  return [
-    '--name',
-    plan.name,
-    '--data-dir',
-    plan.dataDirectory,
-    '--logger',
-    'zap',
-    '--listen-client-urls',
-    url,
-    '--advertise-client-urls',
-    url,
-    '--listen-peer-urls',
-    plan.peerUrl,
-    '--initial-advertise-peer-urls',
-    plan.peerUrl,
-    '--initial-cluster',
-    initialCluster,
-    '--initial-cluster-token',
-    initialCluster,
-    ...flags,
-    ...(tls ?? []),
-  ];
 }
 
 /** Checks the version that each etcd reports, because the PATH has several releases. */
@@ -214,7 +172,7 @@ async function findOnPath(release: EtcdVersion): Promise<EtcdBinaries | undefine
     const control = join(directory, 'etcdctl');
     const utility = release === '3.4' ? control : join(directory, 'etcdutl');
     if (![server, control, utility].every(existsSync)) continue;
-    const version = /etcd Version: (\S+)/.exec(await readOutput(server, ['--version']))?.[1];
+    const version = (await readEtcdProgram(server))?.version;
     if (version?.startsWith(`${release}.`)) return { release, version, server, control, utility };
   }
   return undefined;

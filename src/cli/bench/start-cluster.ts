@@ -5,24 +5,21 @@
  * Two settings of etcd 3.7 have a measurable effect on two cores. A separate port for HTTP multiplies its serializable
  * reads over TLS by 2.65, so the run sets it. `GOGC=400` multiplies its puts by 1.27, but costs memory, so it does not.
  */
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
-import { connect, type TlsOptions } from '../../client/connect.js';
+import type { TlsOptions } from '../../client/connect.js';
 import { bundledPath } from '../../host/bundled.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import type { Command } from '../../host/data/watchdog.js';
-import { freePorts } from '../../host/endpoint/ports.js';
 import { autoTls } from '../../host/tls/auto.js';
-import { explainExit, type RunOptions, type Subprocess } from '../../host/workspace/subprocess.js';
+import type { RunOptions, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
+import { HTTP_URLS_FLAG, launchMembers } from '../../real-etcd/launcher.js';
+import { type EtcdProgram, readEtcdProgram, withoutEtcdVariables } from '../../real-etcd/program.js';
 import { inheritedOptions } from '../../runtime/exec-argv.js';
 import { platform } from '../../runtime/platform.js';
-import { realClock } from '../../runtime/real-clock.js';
-import { retry, withTimeout } from '../../runtime/retry.js';
 import { reportWait } from '../terminal/waiting.js';
 
 export interface StartedCluster {
@@ -79,11 +76,8 @@ const ETCD_COMMAND_PATH = bundledPath('src/cli/kvorum-etcd.js');
 /** A few seconds of large values exceed etcd's default quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 2 ** 30;
 const QUOTA_FLAGS = ['--quota-backend-bytes', String(QUOTA_BYTES)];
-/** By default etcd logs slow requests, hundreds per second under load, which the load generator's thread would read. */
-const ETCD_LOG_FLAGS = ['--logger', 'zap', '--log-level', 'error'];
-/** On a TLS port that also serves HTTP, etcd passes gRPC through Go's HTTP server, which is several times slower. */
-const HTTP_URLS_FLAG = '--listen-client-http-urls';
-const START = { timeoutMs: 120_000, pollMs: 50 } as const;
+/** By default etcd logs slow requests, hundreds per second under load. */
+const ETCD_LOG_FLAGS = ['--log-level', 'error'];
 
 /** The kinds of kvorum cluster that a run can start, by their value of --target. */
 export const KVORUM_SIDES = new Map([
@@ -96,7 +90,8 @@ export const KVORUM_SIDES = new Map([
 export async function startOwnCluster(side: string, options: StartOptions): Promise<StartedCluster> {
   const { hasTls = false, members = OPTIONS.members.default, unsafeNoFsync = false } = options;
   const start = KVORUM_SIDES.get(side);
-  const name = start === undefined ? `etcd ${await readEtcdVersion(side)}` : side;
+  const etcd = start === undefined ? await requireEtcd(side) : undefined;
+  const name = etcd === undefined ? side : `etcd ${etcd.version}`;
   const workspace = new Workspace('bench');
   try {
     // Both sides get the same kind of certificate.
@@ -105,7 +100,7 @@ export async function startOwnCluster(side: string, options: StartOptions): Prom
     const tls = files && { ca: files.client.ca };
     const flags = [...tlsFlags, ...(unsafeNoFsync ? ['--unsafe-no-fsync'] : []), ...(options.flags ?? [])];
     const setup: Setup = { members, unsafeNoFsync, workspace, scheme: files ? 'https' : 'http', flags, tls };
-    const starting = start?.(setup) ?? startEtcd(side, setup);
+    const starting = start?.(setup) ?? startEtcd(etcd as EtcdProgram, setup);
     const { endpoints, httpEndpoints, pids, commands, cluster } = await reportWait(
       `the cluster of ${name} to start`,
       starting,
@@ -120,7 +115,7 @@ export async function startOwnCluster(side: string, options: StartOptions): Prom
       readyMs: performance.now(),
       workspace,
       caFile: files?.caFile,
-      etcdBinary: start === undefined ? side : undefined,
+      etcdBinary: etcd?.path,
       inProcessClient: cluster?.client(),
       async close() {
         await cluster?.close();
@@ -136,11 +131,17 @@ export async function startOwnCluster(side: string, options: StartOptions): Prom
 
 /** Runs a program whose speed is measured, without the variables that configure etcd or its tools. */
 export function runMeasured(workspace: Workspace, command: Command, options: RunOptions): Subprocess {
-  const variables = Object.entries(options.env ?? process.env).filter(([name]) => !/^ETCD(CTL)?_/.test(name));
+  return workspace.run(command, { ...options, ...measuredOptions(workspace, options.env ?? process.env) });
+}
+
+function measuredOptions(
+  { directory }: Workspace,
+  given: NodeJS.ProcessEnv,
+): Pick<RunOptions, 'env' | 'hasOwnSession'> {
   // A killed server cannot remove its temporary files.
-  const env = { ...Object.fromEntries(variables), [platform.temporaryDirectoryVariable]: workspace.directory };
+  const env = { ...withoutEtcdVariables(given), [platform.temporaryDirectoryVariable]: directory };
   // Linux may divide the CPUs equally among sessions, which would favor the side with more processes.
-  return workspace.run(command, { ...options, env, hasOwnSession: false });
+  return { env, hasOwnSession: false };
 }
 
 async function startKvorum({ members: length, workspace, scheme, flags }: Setup): Promise<Ready> {
@@ -186,78 +187,38 @@ function startProcesses(setup: Setup): Promise<Ready> {
   return startMembers([process.execPath, ...execArgv, ETCD_COMMAND_PATH], env, setup, false);
 }
 
-async function startEtcd(binary: string, setup: Setup): Promise<Ready> {
+function startEtcd({ path, flags }: EtcdProgram, setup: Setup): Promise<Ready> {
   // Older patch releases of 3.4 and 3.5 lack the flag.
-  const hasHttpPorts = (await readOutput(binary, '--help')).includes(HTTP_URLS_FLAG);
-  return startMembers([binary], process.env, setup, hasHttpPorts);
+  return startMembers([path], process.env, setup, flags.has(HTTP_URLS_FLAG));
 }
 
 /** Starts a process for each member. etcd's flags follow `program`. */
 async function startMembers(
   program: Command,
   env: NodeJS.ProcessEnv,
-  setup: Setup,
+  { workspace, members: length, flags, tls }: Setup,
   hasHttpPorts: boolean,
 ): Promise<Ready> {
-  const { workspace, scheme, flags, tls } = setup;
-  const ports = await freePorts(3 * setup.members);
-  const members = Array.from({ length: setup.members }, (_, at) => ({
-    name: `m${at + 1}`,
-    clientUrl: `${scheme}://127.0.0.1:${ports[3 * at]}`,
-    httpUrl: `${scheme}://127.0.0.1:${ports[3 * at + 1]}`,
-    peerUrl: `http://127.0.0.1:${ports[3 * at + 2]}`,
-  }));
-  const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
-  const commands = members.map(({ name, clientUrl, httpUrl, peerUrl }): Command => {
-    const client = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl, ...flags];
-    const http = hasHttpPorts ? [HTTP_URLS_FLAG, httpUrl] : [];
-    const peer = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
-    const locationFlags = ['--name', name, '--data-dir', join(workspace.directory, name), ...client, ...http, ...peer];
-    return [...program, ...locationFlags, '--initial-cluster', cluster, ...ETCD_LOG_FLAGS, ...QUOTA_FLAGS];
+  const members = await launchMembers(workspace, {
+    ...measuredOptions(workspace, env),
+    program,
+    ports: Array.from({ length }, () => 0),
+    flags: [...flags, ...ETCD_LOG_FLAGS, ...QUOTA_FLAGS],
+    tls,
+    secondPort: hasHttpPorts ? 'http' : undefined,
   });
-  // A graceful stop would first transfer leadership, and the data is not needed.
-  const servers = commands.map(command => runMeasured(workspace, command, { env, stopSignal: 'SIGKILL' }));
-  const endpoints = members.map(({ clientUrl }) => clientUrl);
-  await waitUntilServing(servers, endpoints, tls);
   return {
-    endpoints,
-    ...(hasHttpPorts && { httpEndpoints: members.map(({ httpUrl }) => httpUrl) }),
-    pids: servers.map(({ pid }) => pid as number),
-    commands,
+    endpoints: members.map(({ clientUrl }) => clientUrl),
+    ...(hasHttpPorts && { httpEndpoints: members.map(({ secondUrl }) => secondUrl as string) }),
+    pids: members.map(({ subprocess }) => subprocess.pid as number),
+    commands: members.map(({ command }) => command),
   };
 }
 
-/** Resolves when every endpoint has served a linearizable read. Rejects with its last line if a server exits first. */
-async function waitUntilServing(servers: Subprocess[], endpoints: string[], tls: TlsOptions | undefined) {
-  const clients = endpoints.map(endpoint => connect({ endpoints: [endpoint], ...(tls && { tls }) }));
-  const exits = servers.map(async ({ exited }) => {
-    throw new Error(explainExit(await exited));
-  });
-  const readAll = () => Promise.all(clients.map(client => client.get('ready')));
-  try {
-    await withTimeout(
-      realClock,
-      signal => Promise.race([retry(realClock, readAll, { delayMs: START.pollMs, signal }), ...exits]),
-      START.timeoutMs,
-      () => new Error(`its members served no read within ${START.timeoutMs / 1_000} s`),
-    );
-  } finally {
-    for (const client of clients) client.close();
-  }
-}
-
-/** Returns what a program prints for a flag, or nothing if it fails. */
-function readOutput(program: string, flag: string): Promise<string> {
-  return promisify(execFile)(program, [flag]).then(
-    ({ stdout, stderr }) => stdout + stderr,
-    () => '',
-  );
-}
-
-async function readEtcdVersion(program: string): Promise<string> {
-  const version = /^etcd Version: (\S+)/.exec(await readOutput(program, '--version'))?.[1];
-  if (version !== undefined) return version;
+async function requireEtcd(path: string): Promise<EtcdProgram> {
+  const program = await readEtcdProgram(path);
+  if (program !== undefined) return program;
   throw invalidOption(
-    `${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd binary, nor the data directory of a cluster`,
+    `${path} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd binary, nor the data directory of a cluster`,
   );
 }

@@ -131,6 +131,12 @@ export class Subprocess {
     });
   }
 
+  /** Sends a signal to the program and the rest of its process group. Windows terminates the program for any signal. */
+  signal(signal: NodeJS.Signals): void {
+    if (this.#isGroup && this.#child.pid !== undefined) signalGroup(this.#child.pid, signal);
+    else this.#child.kill(signal);
+  }
+
   /** Stops the program and the rest of its process group, and resolves when they have exited. */
   stop(): Promise<void> {
     this.#stopped ??= keepAliveUntil(this.#stop());
@@ -151,8 +157,7 @@ export class Subprocess {
   async #signalAndWait(signal: StopSignal): Promise<boolean> {
     const { pid, exitCode, signalCode } = this.#child;
     if (pid === undefined) return true;
-    if (this.#isGroup) signalGroup(pid, signal);
-    else if (platform.hasSignals || signal === 'SIGKILL') this.#child.kill(signal);
+    if (platform.hasSignals || signal === 'SIGKILL') this.signal(signal);
     else if (exitCode === null && signalCode === null) void terminateTree(pid).then(() => this.#child.kill('SIGKILL'));
     const hasEnded = (): boolean => this.#isClosed && !(this.#isGroup && isGroupRunning(pid));
     const delayMs = (attempt: number): number => Math.min(attempt, POLL_INTERVAL_MS_MAX);

@@ -10,6 +10,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { StartError } from '../../base/start-error.js';
+import { createDeferred } from '../../runtime/deferred.js';
 import { findErrorCode } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 import { createJobObject, type JobObject } from '../../runtime/system-calls.js';
@@ -20,6 +21,9 @@ import { COMMAND_TIMEOUT_MS, type Command, Watchdog, type WatchedProcess } from 
 import { type RunOptions, Subprocess } from './subprocess.js';
 
 export class Workspace {
+  readonly #closed = createDeferred<void>();
+  /** Resolves when `close` has finished, even with an error. */
+  readonly whenClosed = this.#closed.promise;
   readonly #name: string;
   readonly #path: string;
   readonly #watchdog: Watchdog;
@@ -100,7 +104,8 @@ export class Workspace {
     this.#closing ??= this.stopPrograms()
       .then(() => this.#runFinalStep())
       .finally(() => this.#removeDirectory())
-      .finally(() => this.#watchdog.dismiss());
+      .finally(() => this.#watchdog.dismiss())
+      .finally(() => this.#closed.resolve());
     return this.#closing;
   }
 
