@@ -105,11 +105,32 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
   'src/guard': ['src/guard', 'src/loader', 'src/transport'],
   'src/loader': ['src/loader'],
   'src/kubernetes': ['src/kubernetes', 'src/host', 'src/client', 'src/wire', 'src/runtime', 'src/base'],
-  'src/testing': ['src/testing', 'src/runtime', 'src/base'],
-  'src/pool': ['src/pool', 'src/testing/core', 'src/lab', 'src/kubernetes', 'src/host', 'src/runtime', 'src/base'],
+  'src/real-etcd': [
+    'src/real-etcd',
+    'src/lab',
+    'src/host',
+    'src/key-file',
+    'src/client',
+    'src/transport',
+    'src/wire',
+    'src/runtime',
+    'src/base',
+  ],
+  'src/testing': ['src/testing', 'src/real-etcd/index.ts', 'src/runtime', 'src/base'],
+  'src/pool': [
+    'src/pool',
+    'src/real-etcd',
+    'src/testing/core',
+    'src/lab',
+    'src/kubernetes',
+    'src/host',
+    'src/runtime',
+    'src/base',
+  ],
   'src/cli': [
     'src/cli',
     'src/pool',
+    'src/real-etcd',
     'src/kubernetes',
     'src/loader',
     'src/lab',
@@ -217,9 +238,15 @@ test('only the storage folders import lmdb, and only the network folders import 
     const socket = file.imports.some(name => ['node:net', 'node:http2', 'node:tls'].includes(name));
     assert.ok(
       !socket ||
-        ['src/http2/', 'src/host/', 'src/client/', 'src/load/', 'src/runtime/', 'src/kubernetes/'].some(folder =>
-          file.path.startsWith(folder),
-        ),
+        [
+          'src/http2/',
+          'src/host/',
+          'src/client/',
+          'src/load/',
+          'src/runtime/',
+          'src/kubernetes/',
+          'src/real-etcd/',
+        ].some(folder => file.path.startsWith(folder)),
       `${file.path} imports sockets`,
     );
   }

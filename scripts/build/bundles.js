@@ -9,7 +9,13 @@ import { writeFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { build } from 'rolldown';
 import { writeLicenses } from './licenses.js';
-import { builtInsWithoutRequire, emptyPackages, realRandomInComlink, yamlWithoutDebugOutput } from './plugins.js';
+import {
+  builtInsWithoutRequire,
+  emptyPackages,
+  realEtcdFromLibrary,
+  realRandomInComlink,
+  yamlWithoutDebugOutput,
+} from './plugins.js';
 import { isPinned, LIB, MANIFEST, ROOT, toProjectPath, WITH_SOURCE_MAPS } from './project.js';
 
 /** @import { BuildOptions, OutputChunk } from 'rolldown' */
@@ -33,6 +39,7 @@ const LIBRARY = {
     'src/client/index': 'src/client/index.ts',
     'src/simulator/index': 'src/simulator/index.ts',
     'src/kubernetes/index': 'src/kubernetes/index.ts',
+    'src/real-etcd/index': 'src/real-etcd/index.ts',
     'src/cli/main.bundle': 'src/cli/main.ts',
   },
   transform: {
@@ -62,6 +69,7 @@ const FIXTURES = {
       name => [`src/testing/${name}`, `src/testing/${name}.ts`],
     ),
   ),
+  plugins: [realEtcdFromLibrary],
   output: { chunkFileNames: 'src/testing/[name]-[hash].js' },
 };
 
@@ -80,7 +88,10 @@ const BUNDLES = [
   LIBRARY,
   FIXTURES,
   // vitest cannot be required.
-  singleFile('src/testing/vitest', 'src/testing/vitest.mts', { format: 'esm', entryFileNames: '[name].mjs' }),
+  {
+    ...singleFile('src/testing/vitest', 'src/testing/vitest.mts', { format: 'esm', entryFileNames: '[name].mjs' }),
+    plugins: [realEtcdFromLibrary],
+  },
   singleFile('src/cli/main', 'src/cli/entry.ts'),
   singleFile('src/cli/kvorum-etcd', 'src/cli/entry.ts'),
   singleFile('src/cli/worker.bundle', 'src/host/member/worker.ts'),

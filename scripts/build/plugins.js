@@ -70,3 +70,15 @@ export const yamlWithoutDebugOutput = {
     }),
   },
 };
+
+/**
+ * Makes the fixtures load the cluster of a real etcd from the library, whose client it shares.
+ * @type {Plugin}
+ */
+export const realEtcdFromLibrary = {
+  name: 'real-etcd-from-library',
+  resolveId: {
+    filter: { id: /\/real-etcd\/index\.js$/ },
+    handler: () => ({ id: '../real-etcd/index.js', external: true }),
+  },
+};

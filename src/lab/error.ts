@@ -30,6 +30,7 @@ export function toLabError(error: unknown): LabError {
   if (code === 'KVORUM_INVALID_KEY_FILE' || code === 'KVORUM_KEY_FILE_TOO_LARGE')
     return new LabError(400, 'file', message);
   if (code === 'KVORUM_UNKNOWN_MEMBER') return new LabError(404, 'member', message);
+  if (code === 'KVORUM_UNSUPPORTED_ON_ETCD') return new LabError(501, code, message);
   if (code === 'KVORUM_OUTCOME_UNKNOWN') return new LabError(504, 'outcome', message);
   return error instanceof StartError ? new LabError(409, 'state', message) : new LabError(500, 'internal', message);
 }

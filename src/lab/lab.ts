@@ -15,20 +15,13 @@ import { sleep } from '../runtime/clock.js';
 import { lazyImport } from '../runtime/lazy-import.js';
 import { realClock } from '../runtime/real-clock.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
-import {
-  ACTION_NAMES,
-  ACTIONS,
-  type ActionBody,
-  type ActionName,
-  formatCommand,
-  formatTypeScript,
-  isAction,
-} from './actions.js';
+import { type ActionBody, type ActionName, formatCommand, formatTypeScript, isAction } from './actions.js';
 import { Checkpoints } from './checkpoints.js';
+import { parseAction } from './cluster-actions.js';
 import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import { Events } from './events.js';
-import { type AnyBody, mapMembers, validateBody } from './fields.js';
+import type { AnyBody } from './fields.js';
 import { HistogramWindows } from './histogram-windows.js';
 import { type ExportedFile, exportKeyFile, importKeyFile } from './key-files.js';
 import { listKeys, readHistory, splitPrefix } from './keys.js';
@@ -53,7 +46,7 @@ import { createClient, findReadAccess } from './requester.js';
 import type { ClusterState, ImportReport, LabEventListener } from './responses.js';
 import { Rules } from './rules.js';
 import { readSession } from './session.js';
-import { findMember, findServingMember, isAuthEnabled, type LabContext, listMembers, readState } from './state.js';
+import { findServingMember, isAuthEnabled, type LabContext, listMembers, readState } from './state.js';
 import { listWatchers } from './watchers.js';
 
 /** Only this module needs TypeBox. */
@@ -157,15 +150,8 @@ export class Lab {
   }
 
   /** Runs an action and resolves when it has completed. Rejects with LabError or EtcdError. */
-  async runAction(name: string, request: AnyBody, { etcdToken }: RequestContext): Promise<object> {
-    if (!isAction(name)) {
-      const hint = isQuery(name) ? `${name} is a query, use GET` : `available actions: ${ACTION_NAMES.join(', ')}`;
-      throw new LabError(404, 'verb', `unknown action ${name}; ${hint}`);
-    }
-    const problem = validateBody(name, ACTIONS[name].fields, request);
-    if (problem !== undefined) throw new LabError(400, 'body', problem);
-    // Resolve IDs to names, because generated code refers to members by name.
-    const body = mapMembers(ACTIONS[name].fields, request, member => findMember(this.cluster, member).name);
+  async runAction(verb: string, request: AnyBody, { etcdToken }: RequestContext): Promise<object> {
+    const { name, body } = parseAction(this.cluster, verb, request);
     this.#lastActionId += 1;
     const shown = isAuthEnabled(this.cluster) ? hideKeys(body) : body;
     const step = { id: this.#lastActionId, verb: name, body: shown };

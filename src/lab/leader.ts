@@ -3,9 +3,10 @@
 import { plural } from '../base/prose.js';
 import { StartError } from '../base/start-error.js';
 import { LabError } from './error.js';
+import { endpointOf, findMember, listPresentMembers } from './members.js';
 import { type QueryParams, WAIT_MS } from './queries.js';
 import type { Leader } from './responses.js';
-import { endpointOf, findMember, type LabContext, listMembers } from './state.js';
+import type { LabContext } from './state.js';
 
 /** Waits for a leader that matches the query. Rejects with LabError. */
 export async function waitForLeader(
@@ -28,7 +29,7 @@ export async function waitForLeader(
 
 /** Throws LabError unless a quorum would remain without the leader. A member that is restarting counts as running. */
 function checkFailover(cluster: LabContext['cluster']): void {
-  const voters = listMembers(cluster).filter(({ isLearner, removed }) => !isLearner && !removed);
+  const voters = listPresentMembers(cluster).filter(({ isLearner }) => !isLearner);
   const running = voters.filter(({ shouldRun, paused }) => shouldRun && !paused).length;
   if (running - 1 > voters.length / 2) return;
   const remedy = voters.length < 3 ? 'use at least 3 members' : 'heal the cluster first';

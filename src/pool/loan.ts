@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { relative } from 'node:path';
+import type { ClusterProxy } from '../host/cluster/proxy.js';
 import type { ResourceScope } from '../host/cluster/resource-scope.js';
 import { ExtraAddress } from '../host/endpoint/extra-address.js';
 import { ProxyLink } from '../host/proxy/link.js';
@@ -15,9 +16,12 @@ import { Relay } from '../host/proxy/relay.js';
 import type { Kubernetes } from '../kubernetes/types.js';
 import { openLab } from '../lab/server.js';
 import { listMembers } from '../lab/state.js';
+import { openEtcdLab } from '../real-etcd/lab.js';
 import { realClock } from '../runtime/real-clock.js';
 import { portOf } from '../testing/core/options.js';
 import type { RunningCluster } from '../testing/core/running-cluster.js';
+import { RunningEtcd } from '../testing/core/running-etcd.js';
+import type { RunningKvorum } from '../testing/core/running-kvorum.js';
 import { INITIAL } from './pooled-cluster.js';
 import type { UsedPorts } from './used-ports.js';
 
@@ -43,20 +47,36 @@ export async function openLoan(running: RunningCluster, scope: ResourceScope, us
   const { cluster, kubernetes } = running;
   const id = randomUUID();
   const proxy = await cluster.proxy(PROXY_NAME);
-  const initial = running.checkpointOf(INITIAL);
-  const lab = await openLab(cluster, undefined, { proxy, initial, isPrivate: true });
-  scope.add(() => lab.close());
-  // The exit of the process would wait for a delayed fsync.
-  scope.add(() => {
-    for (const { handle } of listMembers(cluster)) handle.diskFaults.set({});
-  });
   const recordPorts = (): void => usedPorts.add(cluster.proxies.flatMap(({ endpoints }) => endpoints));
   // An action can open further endpoints, and close them before the end of the test.
-  lab.onAction(recordPorts);
+  const lab = await openLoanLab(running, proxy, scope, recordPorts);
   recordPorts();
   const kubeconfig = kubernetes && (await relayApiServer(kubernetes, id, scope, usedPorts));
   const inputs = running.inputs.paths.map(path => relative('', path) || '.');
-  return { endpoints: proxy.endpoints, lab: lab.variable, id, tls: cluster.tls?.files, kubeconfig, inputs };
+  return { endpoints: proxy.endpoints, lab, id, tls: cluster.tls?.files, kubeconfig, inputs };
+}
+
+/** Opens the lab of a loan, and returns its URL with the token. */
+async function openLoanLab(
+  running: RunningCluster,
+  proxy: ClusterProxy,
+  scope: ResourceScope,
+  onAction: () => void,
+): Promise<string> {
+  if (running instanceof RunningEtcd) {
+    const lab = await openEtcdLab(running.etcd, { proxy, onAction, reset: () => running.restore(INITIAL) });
+    scope.add(() => lab.close());
+    return lab.url;
+  }
+  const initial = (running as RunningKvorum).checkpointOf(INITIAL);
+  const lab = await openLab(running.cluster, undefined, { proxy, initial, isPrivate: true });
+  scope.add(() => lab.close());
+  // The exit of the process would wait for a delayed fsync.
+  scope.add(() => {
+    for (const { handle } of listMembers(running.cluster)) handle.diskFaults.set({});
+  });
+  lab.onAction(onAction);
+  return lab.variable;
 }
 
 /** Opens a port that relays to the API server, and returns the path of a kubeconfig for that port. */

@@ -6,8 +6,11 @@ import { StartError } from '../base/start-error.js';
 import { makeDirectories } from '../host/data/files.js';
 import { isRegistryKey } from '../kubernetes/registry.js';
 import { LabError } from '../lab/error.js';
+import { createUnsupportedError } from '../real-etcd/unsupported.js';
+import { findEtcdCommand } from '../runtime/etcd-variable.js';
 import type { InitialState } from '../testing/core/initial-state.js';
-import { RunningCluster } from '../testing/core/running-cluster.js';
+import type { RunningCluster } from '../testing/core/running-cluster.js';
+import { startRunningCluster } from '../testing/core/start.js';
 import type { ReusableCluster } from './clusters.js';
 import type { LoanOptions } from './options.js';
 
@@ -34,9 +37,11 @@ export interface PooledCluster extends ReusableCluster {
 
 /** Rejects with LabError or StartError. */
 export async function startPooledCluster({ cluster, kubernetes }: LoanOptions): Promise<PooledCluster> {
+  // Unlike an option that etcd lacks, this error skips the test.
+  if (kubernetes !== undefined && findEtcdCommand() !== undefined) throw createUnsupportedError('Kubernetes');
   // The first test may have set TMPDIR to a directory of its own, which has been removed since.
   makeDirectories(tmpdir());
-  const running = await RunningCluster.start(cluster, kubernetes).catch(error => {
+  const running = await startRunningCluster(cluster, kubernetes, INITIAL).catch(error => {
     const isCausedByOptions = error instanceof StartError && !SYSTEM_FAILURES.includes(error.code);
     throw isCausedByOptions ? new LabError(400, 'value', error.message) : error;
   });
@@ -44,7 +49,7 @@ export async function startPooledCluster({ cluster, kubernetes }: LoanOptions): 
     await running.recover();
     await running.save(INITIAL, false);
     // The first test sees a restored cluster, like every other test.
-    if (kubernetes === undefined) await running.checkpointOf(INITIAL).restore();
+    if (kubernetes === undefined) await running.reset(INITIAL);
     const unrestored = await describeUnrestoredData(running);
     const reset = async (): Promise<boolean> =>
       // The server in `from` may have other data by now.

@@ -97,7 +97,7 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
     if (route === 'POST /clusters') await lend(request, response, searchParams.get('test'));
     else if (route === `GET /clusters/${id}/report`) sendText(id, response, running => running.report());
     else if (route === `POST /clusters/${id}/check`)
-      sendText(id, response, running => running.unfiredRules.take(parseRuleIds(searchParams)));
+      sendText(id, response, running => takeProblems(running, parseRuleIds(searchParams)));
     else if (route === `DELETE /clusters/${id}`) sendText(id, response, running => running.report()).end();
     else throw new LabError(404, 'path', `unknown route ${route}; use ${ROUTES}`);
   });
@@ -106,6 +106,13 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
     await server.close();
   };
   return { ...server, close };
+}
+
+/** Returns why a test that has passed must fail, or an empty string. A test that names its rules shares the cluster. */
+function takeProblems(running: RunningCluster, rules: ReadonlySet<number> | undefined): string {
+  const unsupported = running.takeUnsupported();
+  // On a shared cluster, another test may have met the feature that etcd lacks.
+  return [...(rules === undefined ? unsupported : []), running.takeUnfiredRules(rules)].filter(Boolean).join('\n');
 }
 
 /** Reads `?rules=1,2`. Returns undefined without that parameter. */

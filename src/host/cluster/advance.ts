@@ -47,6 +47,15 @@ const ADVANCE_OPTIONS = nullableRules<AdvanceOptions>({
 
 const NO_NAMED_LEASES: NamedLeases = { keep: new Set(), expire: new Set() };
 
+/** Throws StartError for invalid options of `advance`. */
+export function checkAdvanceOptions(options: AdvanceOptions): void {
+  checkOptionsArgument('advance({ seconds: 60 })', options, ADVANCE_OPTIONS);
+  const { seconds } = options;
+  if (!(seconds > 0 && seconds <= SECONDS_MAX)) {
+    throw invalidOption(`seconds must be a number above 0, at most ${SECONDS_MAX}, not ${seconds}`);
+  }
+}
+
 export class ClusterClock<Member extends HostedMember> {
   /** The cluster's own clients that keep a lease alive. */
   readonly leaseHolders = new Set<LeaseHolder>();
@@ -63,11 +72,8 @@ export class ClusterClock<Member extends HostedMember> {
   }
 
   async advance(options = {} as AdvanceOptions): Promise<AdvanceResult> {
-    checkOptionsArgument('advance({ seconds: 60 })', options, ADVANCE_OPTIONS);
+    checkAdvanceOptions(options);
     const { seconds, clients } = options;
-    if (!(seconds > 0 && seconds <= SECONDS_MAX)) {
-      throw invalidOption(`seconds must be a number above 0, at most ${SECONDS_MAX}, not ${seconds}`);
-    }
     const { clockOffset, tokens } = this.#cluster;
     const names = { keep: [...(options.keep ?? [])], expire: [...(options.expire ?? [])] };
     return await this.#requests.enqueue(async () => {

@@ -30,6 +30,7 @@ import { trackOwnConnections } from '../member/own-connections.js';
 import type { MemberPort } from '../member/port.js';
 import { serveRenewalQueries } from '../member/renewal-queries.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
+import { ProxyListener } from '../proxy/listener.js';
 import { SlowLog } from '../slow-log/slow-log.js';
 import { Backups } from './backups.js';
 import { Checkpoints } from './checkpoints.js';
@@ -305,7 +306,7 @@ export class Host {
     });
     for (const { handle } of this.members) handle.connect(this.#mesh.between(handle.position, position));
     membership.members.push(member);
-    this.proxies.addMember(stored.id, endpoint, member.whenRemoved, this.logger);
+    this.proxies.addMember(stored.id, link => ProxyListener.open(link, endpoint), member.whenRemoved, this.logger);
     endpoint.onListeningChange = () => this.recorder.update();
     this.recorder.update();
     return member;

@@ -5,12 +5,10 @@ import type { Channel } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { Clock } from '../../runtime/clock.js';
 import { checkNoArgument } from '../arguments.js';
-import type { Endpoint } from '../endpoint/endpoint.js';
 import { withProxyUrls } from '../endpoint/proxied-call.js';
 import type { CallProxy } from '../grpc/call.js';
 import { proxiedChannel } from '../proxy/channel.js';
 import { ProxyLink } from '../proxy/link.js';
-import { ProxyListener } from '../proxy/listener.js';
 import { Relay } from '../proxy/relay.js';
 import type { ClusterClientOptions, TestProxy } from './test-cluster.js';
 
@@ -38,6 +36,18 @@ export interface ClusterProxy extends TestProxy {
   endpointOf(memberId: string): string | undefined;
 }
 
+/** A proxy's endpoint for one member. */
+export interface MemberListener {
+  readonly url: string;
+  /** The URL for member lists. */
+  readonly advertisedUrl: string;
+  /** Stops accepting connections. */
+  close(): void;
+}
+
+/** Opens a member's endpoint for the proxy with this link. Rejects with StartError. */
+export type OpenListener = (link: ProxyLink) => Promise<MemberListener>;
+
 /** What a proxy needs of its cluster. */
 export interface ProxyContext {
   readonly clock: Clock;
@@ -56,7 +66,7 @@ export class RunningProxy implements ClusterProxy {
   readonly #context: ProxyContext;
   readonly #link: ProxyLink;
   /** By member id, in the order of the members. */
-  readonly #listeners = new Map<bigint, ProxyListener>();
+  readonly #listeners = new Map<bigint, MemberListener>();
   readonly #clients = new Set<Channel>();
   readonly #onClose: () => void;
   #isClosed = false;
@@ -136,9 +146,9 @@ export class RunningProxy implements ClusterProxy {
   }
 
   /** Opens the endpoint for a member, unless it is open. Throws StartError. */
-  async listenFor(id: bigint, endpoint: Endpoint): Promise<void> {
+  async listenFor(id: bigint, openListener: OpenListener): Promise<void> {
     if (this.#isClosed || this.#listeners.has(id)) return;
-    const listener = await ProxyListener.open(this.#link, endpoint);
+    const listener = await openListener(this.#link);
     if (this.#isClosed) return listener.close();
     this.#listeners.set(id, listener);
     this.#link.clientUrls.set(id, listener.advertisedUrl);

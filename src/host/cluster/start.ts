@@ -141,7 +141,8 @@ export async function startHost(options: ResolvedOptions, variant: StartVariant)
   }
 }
 
-async function openHostLog({ log, given }: ResolvedOptions): Promise<Log> {
+/** Opens the log that the options describe. Rejects with StartError. */
+export async function openHostLog({ log, given }: ResolvedOptions): Promise<Log> {
   if (!('logger' in log) && given.reuse !== true) return openLog(log);
   const { ApplicationLog } = await import('../application-log.js');
   return new ApplicationLog(log);

@@ -35,7 +35,9 @@ export class ClusterLog {
 
   /** Returns the records since `mark` as text, or an empty string if there are none. */
   read(title: string): string {
-    const lines = readTail(this.#fd, this.#start).split('\n').flatMap(formatRecord);
+    const lines = readTail(this.#fd, this.#start)
+      .split('\n')
+      .flatMap(line => formatRecord(line));
     return lines.length === 0 ? '' : `${title} of the failed test:\n\n${lines.join('\n')}\n`;
   }
 
@@ -44,7 +46,24 @@ export class ClusterLog {
   }
 }
 
-function formatRecord(line: string): string[] {
+/** Calls `start` with options that collect the log, unless `options` say where or what to log. */
+export async function withClusterLog<Result>(
+  options: ClusterOptions,
+  start: (options: ClusterOptions, log: ClusterLog | undefined) => Promise<Result>,
+): Promise<Result> {
+  const log = (options.logger ?? options.logOutputs ?? options.logLevel) == null ? new ClusterLog() : undefined;
+  try {
+    return await start({ ...options, ...log?.options }, log);
+  } catch (error) {
+    log?.close();
+    throw error;
+  } finally {
+    log?.unlink();
+  }
+}
+
+/** Returns a line of JSON from the log of kvorum or of etcd as text, or nothing if it is no record. */
+export function formatRecord(line: string, source?: string): string[] {
   let record: Record<string, unknown>;
   try {
     record = JSON.parse(line) as Record<string, unknown>;
@@ -52,7 +71,16 @@ function formatRecord(line: string): string[] {
     // The first line may be truncated.
     return [];
   }
-  const { level, ts, member, msg, 'local-member-id': _, ...fields } = record;
+  const {
+    level,
+    ts,
+    member = source,
+    msg,
+    'local-member-id': _id,
+    caller: _caller,
+    stacktrace: _stack,
+    ...fields
+  } = record;
   const rest = Object.entries(fields).map(
     ([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
   );

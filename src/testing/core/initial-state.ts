@@ -3,10 +3,11 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cluster } from 'kvorum';
+import type { EtcdState } from '../../real-etcd/index.js';
 
 export interface InitialState {
   /** The snapshot that a new cluster starts from. Without one, a new cluster runs `setup`. */
-  snapshot?: Uint8Array;
+  snapshot?: Uint8Array | EtcdState;
   /** Whether a hook added or removed members, which a snapshot does not reproduce. */
   hasCustomMembership?: boolean;
 }
@@ -19,9 +20,9 @@ export function takeSnapshot(cluster: Cluster): Promise<Uint8Array> {
   });
 }
 
-/** Calls `use` with the path of a file that contains the initial state's snapshot, if it has one. */
+/** Calls `use` with the path of a file that contains the initial state's snapshot, if it has one of kvorum. */
 export function withSnapshotFile<T>({ snapshot }: InitialState, use: (path?: string) => Promise<T>): Promise<T> {
-  if (snapshot === undefined) return use();
+  if (!ArrayBuffer.isView(snapshot)) return use();
   return withTemporaryFile(async path => {
     await writeFile(path, snapshot);
     return await use(path);

@@ -12,6 +12,7 @@ export class KubernetesSession<Session extends { readonly running: RunningCluste
   session: Session | undefined;
   readonly #slots: ClusterSlots;
   readonly #from: StartingPoint;
+  readonly #owner: RunningCluster;
   readonly #begin: (slots: ClusterSlots, from: StartingPoint) => Promise<Session>;
   #begun: Promise<Session> | undefined;
   #hasEnded = false;
@@ -19,10 +20,12 @@ export class KubernetesSession<Session extends { readonly running: RunningCluste
   constructor(
     slots: ClusterSlots,
     from: StartingPoint,
+    owner: RunningCluster,
     begin: (slots: ClusterSlots, from: StartingPoint) => Promise<Session>,
   ) {
     this.#slots = slots;
     this.#from = from;
+    this.#owner = owner;
     this.#begin = begin;
   }
 
@@ -36,7 +39,12 @@ export class KubernetesSession<Session extends { readonly running: RunningCluste
     if (this.#slots.startsKubernetes || (slot === this.#slots.primary && running && !isBusy)) await this.acquire();
   }
 
+  checkSupported(): void {
+    this.#owner.checkKubernetes();
+  }
+
   async acquire(): Promise<Kubernetes> {
+    this.checkSupported();
     const slots = this.#slots.kubernetesSlots;
     const { initialState, slot } = this.#from.kubernetes ?? { initialState: slots.initial, slot: slots.primary };
     const from = { initialState, slot: this.#from.slot && slot };

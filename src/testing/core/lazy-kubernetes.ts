@@ -8,6 +8,8 @@ export interface KubernetesSource {
   acquire(): Promise<Kubernetes>;
   /** Undefined until `acquire` has resolved. */
   readonly current: Kubernetes | undefined;
+  /** Throws if `acquire` cannot succeed because the fixture runs on etcd. */
+  checkSupported?(): void;
 }
 
 /** Returns an object that can be awaited, and that has the members of Kubernetes once it runs. */
@@ -19,6 +21,7 @@ export function createLazyKubernetes(source: KubernetesSource): LazyKubernetes {
       const { current } = source;
       // Runners and `util.inspect` probe for symbols.
       if (current === undefined && typeof name === 'symbol') return undefined;
+      source.checkSupported?.();
       // With an undefined kubeconfig, a client would connect to the user's real cluster.
       if (current === undefined) throw notStarted();
       const value: unknown = Reflect.get(current, name);

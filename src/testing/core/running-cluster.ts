@@ -1,182 +1,88 @@
-/**
- * One cluster of a fixture, from its start to its close, with a checkpoint for each initial state that it can be reset to.
- *
- *     reset: close the test's clients -> healAll, after which every member has caught up -> restore
- *
- * Members catch up before the restore, because a write that waited at a paused or partitioned member would otherwise
- * be applied after it. If Kubernetes runs on the cluster, its checkpoints replace the cluster's.
- */
-import { type Cluster, type ClusterOptions, KvorumError, startCluster } from 'kvorum';
-import type { Kubernetes, KubernetesOptions } from 'kvorum/kubernetes';
-import { type AnyCheckpoint, CheckpointStack } from '../../runtime/checkpoint-stack.js';
-import { realClock } from '../../runtime/real-clock.js';
-import { retry, withTimeout } from '../../runtime/retry.js';
-import { ApiServerLog } from './api-server-log.js';
-import { ClusterLog } from './cluster-log.js';
-import { type InitialState, takeSnapshot } from './initial-state.js';
-import { Inputs } from './inputs.js';
-import { RecentRequests } from './recent-requests.js';
+/** One cluster of a fixture, from its start to its close: of kvorum (running-kvorum.ts) or of etcd (running-etcd.ts). */
+import type { Cluster } from 'kvorum';
+import type { Kubernetes } from 'kvorum/kubernetes';
+import type { ClusterLog } from './cluster-log.js';
+import type { InitialState } from './initial-state.js';
+import type { Inputs } from './inputs.js';
 
-export type Scope = ReturnType<Cluster['host']['scopes']['open']>;
-type UnfiredRules = ReturnType<Cluster['host']['interceptor']['trackUnfiredRules']>;
+type Scopes = Cluster['host']['scopes'];
+export type Scope = ReturnType<Scopes['open']>;
 
-const SETUP_REMEDY =
-  'The rule was added in setup or a beforeAll hook, and the reset before each test ends all rules. Add it in the test ' +
-  'or in a beforeEach hook. If it need not fire, remove it with rule.remove().';
-
-/** A cluster that has not recovered after this time is replaced. */
-const RECOVERY_TIMEOUT_MS = 20_000;
-const RETRY_DELAY_MS = 20;
-
-interface Saved {
-  readonly initialState: InitialState;
-  readonly checkpoint: AnyCheckpoint;
-  readonly membership: string;
-}
-
-export class RunningCluster {
+export abstract class RunningCluster {
   readonly cluster: Cluster;
-  readonly kubernetes: Kubernetes | undefined;
+  abstract readonly kubernetes: Kubernetes | undefined;
   readonly inputs: Inputs;
-  readonly unfiredRules: UnfiredRules;
-  readonly #log: ClusterLog | undefined;
-  /** What the clients did during a test. Under Kubernetes, the cluster's only client is the API server. */
-  readonly #requests: RecentRequests | ApiServerLog;
   /** The endpoints at the start, before a test changed the membership. */
   readonly initialEndpoints: readonly string[];
-  /** Belongs to no scope, and is not given to tests. */
-  readonly #client: ReturnType<Cluster['client']>;
-  readonly #saved = new CheckpointStack<Saved>(checkpoint => this.cluster.host.checkpoints.has(checkpoint));
-  readonly #initialMembership: string;
+  protected readonly log: ClusterLog | undefined;
+  /** Resolves when the resources of the closed scopes are released. */
+  protected disposals: Promise<unknown> = Promise.resolve();
+  readonly #scopes: Scopes;
   /** The scopes of suite hooks, which last until the end of the test file. */
   readonly #suiteScopes: Scope[] = [];
-  #disposals: Promise<unknown> = Promise.resolve();
 
-  private constructor(
-    cluster: Cluster,
-    log: ClusterLog | undefined,
-    kubernetes: Kubernetes | undefined,
-    inputs: Inputs,
-  ) {
-    this.inputs = inputs;
+  protected constructor(cluster: Cluster, scopes: Scopes, log: ClusterLog | undefined, inputs: Inputs) {
     this.cluster = cluster;
-    this.kubernetes = kubernetes;
-    this.unfiredRules = cluster.host.interceptor.trackUnfiredRules();
-    this.#log = log;
-    this.#requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
+    this.inputs = inputs;
     this.initialEndpoints = cluster.endpoints;
-    this.#client = cluster.host.client();
-    this.#initialMembership = this.#membership();
+    this.log = log;
+    this.#scopes = scopes;
   }
 
-  /** Starts a cluster, optionally with Kubernetes. Its log is collected unless `options` say where or what to log. */
-  static async start(options: ClusterOptions, kubernetesOptions?: KubernetesOptions): Promise<RunningCluster> {
-    const log = (options.logger ?? options.logOutputs ?? options.logLevel) == null ? new ClusterLog() : undefined;
-    try {
-      const inputs = new Inputs(options, kubernetesOptions);
-      const cluster = { ...options, ...log?.options };
-      const kubernetes = kubernetesOptions && (await startKubernetes({ ...kubernetesOptions, cluster }));
-      return new RunningCluster(kubernetes?.cluster ?? (await startCluster(cluster)), log, kubernetes, inputs);
-    } catch (error) {
-      log?.close();
-      throw error;
-    } finally {
-      log?.unlink();
-    }
-  }
-
-  /** Whether the cluster has a checkpoint of `initialState`. */
-  has(initialState: InitialState): boolean {
-    return this.#find(initialState) !== undefined;
-  }
-
-  /** Returns the checkpoint of an initial state that the cluster {@link has}. */
-  checkpointOf(initialState: InitialState): AnyCheckpoint {
-    return (this.#find(initialState) as Saved).checkpoint;
-  }
+  /** Whether the cluster has saved `initialState`. */
+  abstract has(initialState: InitialState): boolean;
 
   /** Clears all faults, and waits until every member has caught up. */
-  async recover(): Promise<void> {
-    await limitRecovery(() => this.#heal());
-  }
+  abstract recover(): Promise<void>;
 
   /** Records the current state as `initialState`. With `withSnapshot`, other clusters can start from it, too. */
-  async save(initialState: InitialState, withSnapshot: boolean): Promise<void> {
-    const membership = this.#membership();
-    const { cluster, kubernetes } = this;
-    const checkpoint = await (kubernetes?.checkpoint() ?? cluster.host.checkpoints.create({ isProvisional: true }));
-    this.#saved.push({ initialState, checkpoint, membership });
-    if (!withSnapshot) return;
-    initialState.snapshot = await takeSnapshot(this.cluster);
-    initialState.hasCustomMembership = membership !== this.#initialMembership;
-  }
+  abstract save(initialState: InitialState, withSnapshot: boolean): Promise<void>;
 
   /** Returns a number that grows with every change of the replicated state. */
-  async raftIndex(): Promise<number> {
-    return (await this.#client.status()).raftIndex;
-  }
+  abstract raftIndex(): Promise<number>;
 
   /** Restores `initialState` and clears all faults. Returns false if the cluster has to be replaced instead. */
-  async reset(initialState: InitialState): Promise<boolean> {
-    const saved = this.#find(initialState);
-    if (saved === undefined) return false;
-    try {
-      return await limitRecovery(async () => {
-        if (!(await this.#recoverUnchanged(saved.membership))) return false;
-        await this.#saved.releaseAfter(saved);
-        await saved.checkpoint.restore();
-        return true;
-      });
-    } catch {
-      return false;
-    }
-  }
+  abstract reset(initialState: InitialState): Promise<boolean>;
 
-  /** Rejects if the members' data differ. A cluster that a test closed, or left without a quorum for good, passes. */
-  async compareMembers(): Promise<void> {
-    const hashes = await limitRecovery(async signal => {
-      const isUnchanged = await this.#recoverUnchanged(this.#saved.entries.at(-1)?.membership);
-      if (isUnchanged) return await retryAnyError(() => this.cluster.host.requests.hashes(), signal);
-      if (this.cluster.closed) return undefined;
-      // After a membership change, the members that are left may never have a quorum again.
-      return await limitRecovery(() => this.cluster.host.requests.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(
-        () => undefined,
-      );
-    });
-    if (hashes === undefined || new Set(hashes.values()).size <= 1) return;
-    const list = [...hashes].map(([name, hash]) => `${name} ${hash.toString(16)}`).join(', ');
-    throw new KvorumError('KVORUM_MEMBERS_DIVERGED', `the members' hashes differ (${list}); report this bug in kvorum`);
-  }
+  /** Rejects if the members' data differ. */
+  abstract compareMembers(): Promise<void>;
 
-  /** Opens the scope of a test, and begins its report. */
-  beginTest(): Scope {
-    this.#log?.mark();
-    this.#requests.mark();
-    this.unfiredRules.take();
-    this.cluster.host.interceptor.restartRuleIds();
-    return this.cluster.host.scopes.open();
-  }
+  /** Returns the message for the rules that have not fired, or an empty string. Each rule is reported once. */
+  abstract takeUnfiredRules(ids?: ReadonlySet<number>): string;
 
-  /** Returns the message for the rules of `setup` or of beforeAll hooks that have not fired, or an empty string. */
-  takeUnfiredSetupRules(): string {
-    return this.unfiredRules.take(undefined, SETUP_REMEDY);
-  }
+  /** Like `takeUnfiredRules`, with the remedy for `setup` and beforeAll hooks. */
+  abstract takeUnfiredSetupRules(): string;
 
   /** Returns the cluster's log and its last requests since the test began, or an empty string if there are none. */
-  report(): string {
-    const title = this.kubernetes === undefined ? 'Cluster log' : 'kubernetes.cluster log';
-    return [this.#log?.read(title), this.#requests.read()].filter(Boolean).join('\n');
-  }
+  abstract report(): string;
 
   /** Like `report`, followed by the rules that have not fired. A test may have failed because it waited for one. */
   reportWithRules(): string {
-    const rules = this.unfiredRules.describe();
-    return [this.report(), rules && `${rules}\n`].filter(Boolean).join('\n');
+    return this.report();
+  }
+
+  /** Returns the messages of the KVORUM_UNSUPPORTED_ON_ETCD errors since the last `takeUnsupported` or `beginTest`. */
+  listUnsupported(): string[] {
+    return [];
+  }
+
+  /** Like `listUnsupported`, and forgets the messages. */
+  takeUnsupported(): string[] {
+    return [];
+  }
+
+  /** Throws KVORUM_UNSUPPORTED_ON_ETCD if a test of this cluster cannot have Kubernetes. */
+  checkKubernetes(): void {}
+
+  /** Opens the scope of a test, and begins its report. */
+  beginTest(): Scope {
+    this.log?.mark();
+    return this.#scopes.open();
   }
 
   /** Opens a scope that lasts until `closeSuiteScopes`. */
   openSuiteScope(): void {
-    this.#suiteScopes.push(this.cluster.host.scopes.open());
+    this.#suiteScopes.push(this.#scopes.open());
   }
 
   closeSuiteScopes(): void {
@@ -185,59 +91,17 @@ export class RunningCluster {
 
   /** Closes the scope's clients at once. The next reset waits for its checkpoints and forks. */
   closeScope(scope: Scope): void {
-    this.#disposals = Promise.all([this.#disposals, scope.close()]).then(() => undefined);
+    this.disposals = Promise.all([this.disposals, scope.close()]).then(() => undefined);
   }
 
   async close(): Promise<void> {
     this.closeSuiteScopes();
     try {
-      await Promise.all([(this.kubernetes ?? this.cluster).close(), this.#disposals]);
+      await Promise.all([this.closeCluster(), this.disposals]);
     } finally {
-      this.#log?.close();
+      this.log?.close();
     }
   }
 
-  #find(initialState: InitialState): Saved | undefined {
-    return this.#saved.entries.find(saved => saved.initialState === initialState);
-  }
-
-  /** Recovers the cluster. Returns false if it is closed or has another membership, and so perhaps no quorum. */
-  async #recoverUnchanged(membership: string | undefined): Promise<boolean> {
-    const { cluster } = this;
-    // The last step of a change that the test has not awaited could affect the next test.
-    const isUnchanged = (): boolean =>
-      !cluster.closed && !cluster.host.pending.hasMembershipChange && this.#membership() === membership;
-    if (cluster.closed) return false;
-    const healed = this.#heal();
-    healed.catch(() => {});
-    return isUnchanged() && (await healed.then(isUnchanged));
-  }
-
-  async #heal(): Promise<void> {
-    const { host } = this.cluster;
-    await Promise.all([host.lab?.clear(), host.recover({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
-  }
-
-  /** Describes the members, as the host and as the cluster list them. */
-  #membership(): string {
-    const members = this.cluster.host.membership.listed.map(
-      ({ id, isLearner, peerUrls }) => `${id} ${isLearner} ${peerUrls}`,
-    );
-    return [...members.sort(), ...this.cluster.members.map(({ id }) => id)].join('\n');
-  }
-}
-
-/** Loads the code of Kubernetes only for a test that uses it. */
-async function startKubernetes(options: KubernetesOptions): Promise<Kubernetes> {
-  return await (await import('kvorum/kubernetes')).startKubernetes(options);
-}
-
-/** Repeats `operation` until it succeeds or `signal` is aborted. A member can still crash from an injected fault. */
-function retryAnyError<T>(operation: () => Promise<T>, signal: AbortSignal): Promise<T> {
-  return retry(realClock, operation, { delayMs: RETRY_DELAY_MS, signal });
-}
-
-function limitRecovery<T>(run: (signal: AbortSignal) => Promise<T>, timeoutMs = RECOVERY_TIMEOUT_MS): Promise<T> {
-  const message = `the fixture's cluster did not recover within ${timeoutMs} ms; set logLevel: 'info' to see why`;
-  return withTimeout(realClock, run, timeoutMs, () => new KvorumError('KVORUM_FIXTURE_UNAVAILABLE', message));
+  protected abstract closeCluster(): Promise<void>;
 }

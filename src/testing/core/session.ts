@@ -55,7 +55,7 @@ export class TestSession implements FixtureGetters {
 
   static async begin(slots: ClusterSlots, from: StartingPoint): Promise<TestSession> {
     const { slot, running } = await acquire(slots, from);
-    const kubernetes = new KubernetesSession(slots, from, TestSession.begin);
+    const kubernetes = new KubernetesSession(slots, from, running, TestSession.begin);
     const session = new TestSession(from, slot, running, kubernetes);
     try {
       await kubernetes.acquireIfExpected(slot);
@@ -87,11 +87,26 @@ export class TestSession implements FixtureGetters {
     return this.cluster.endpoints;
   }
 
-  /** Returns the error for a test that has passed although a rule has not fired. To be called before `end`. */
+  /**
+   * Returns why the test must count as skipped: it has needed a feature that etcd lacks, and has no error with another
+   * cause. Runners keep only the text of an error, so `errors` are messages. To be called before `end`.
+   */
+  findSkipReason(errors: readonly string[]): string | undefined {
+    if (this.#scope.isClosed) return undefined;
+    const messages = [...(this.#from.unsupported ?? []), ...this.running.listUnsupported()];
+    return errors.every(error => messages.some(message => error.includes(message))) ? messages[0] : undefined;
+  }
+
+  /**
+   * Returns the error for a test that has passed without evidence: one of its rules has not fired, or it has caught the
+   * error for a feature that etcd lacks. To be called before `end`.
+   */
   checkRules(): KvorumError | undefined {
     if (this.#scope.isClosed) return undefined;
+    const unsupported = this.findSkipReason([]);
+    if (unsupported !== undefined) return new KvorumError('KVORUM_UNSUPPORTED_ON_ETCD', unsupported);
     const clusters = [this.running, this.#kubernetes.session?.running];
-    const message = joinLines(this.#from.unfiredRules, ...clusters.map(running => running?.unfiredRules.take()));
+    const message = joinLines(this.#from.unfiredRules, ...clusters.map(running => running?.takeUnfiredRules()));
     return message === '' ? undefined : new KvorumError('KVORUM_RULE_NOT_FIRED', message);
   }
 
@@ -123,9 +138,10 @@ export interface SetupSession {
 export async function beginSetup(slots: ClusterSlots, from: StartingPoint): Promise<SetupSession> {
   const { slot, running } = await acquire(slots, from);
   running.openSuiteScope();
-  running.unfiredRules.take();
+  running.takeUnfiredRules();
+  running.takeUnsupported();
   const indexBefore = await running.raftIndex();
-  const kubernetes = new KubernetesSession(slots, from, beginSetup);
+  const kubernetes = new KubernetesSession(slots, from, running, beginSetup);
   const endCluster = async (): Promise<StartingPoint> => {
     try {
       if (running.cluster.closed) return { ...from, slot };
@@ -141,8 +157,9 @@ export async function beginSetup(slots: ClusterSlots, from: StartingPoint): Prom
   const end = async (): Promise<StartingPoint> => {
     const clusters = [running, kubernetes.session?.running];
     const unfiredRules = joinLines(from.unfiredRules, ...clusters.map(each => each?.takeUnfiredSetupRules()));
+    const unsupported = [...(from.unsupported ?? []), ...running.takeUnsupported()];
     const [own, ofKubernetes = from.kubernetes] = await Promise.all([endCluster(), kubernetes.detach()?.end()]);
-    return { ...own, kubernetes: ofKubernetes, unfiredRules };
+    return { ...own, kubernetes: ofKubernetes, unfiredRules, unsupported };
   };
   try {
     await kubernetes.acquireIfExpected(slot);

@@ -13,7 +13,8 @@ import { type PortReservation, reservePort } from '../../runtime/port-reservatio
 import type { FixtureOptions, KubernetesFixtureOptions } from '../types.js';
 import { type InitialState, withSnapshotFile } from './initial-state.js';
 import { checkOptions, portOf, withFreePorts, withSamePorts, withTemporaryData } from './options.js';
-import { RunningCluster } from './running-cluster.js';
+import type { RunningCluster } from './running-cluster.js';
+import { startRunningCluster } from './start.js';
 
 /** A place for one cluster at a time. */
 export interface Slot {
@@ -34,6 +35,8 @@ export interface StartingPoint {
   readonly kubernetes?: StartingPoint | undefined;
   /** The message for the hooks' rules that have not fired. It fails the suite's tests, which run without those rules. */
   readonly unfiredRules?: string | undefined;
+  /** The messages of the features that the hooks have missed on etcd. The suite's tests cannot pass without them. */
+  readonly unsupported?: readonly string[] | undefined;
 }
 
 export class ClusterSlots {
@@ -177,7 +180,7 @@ export class ClusterSlots {
   async #startWith(slot: Slot, options: ClusterOptions, initialState: InitialState): Promise<RunningCluster> {
     const { setup: setupKubernetes, port, ...shared } = this.#controlPlane ?? {};
     const controlPlane = this.#controlPlane && (slot === this.primary ? { ...shared, port } : shared);
-    const running = await RunningCluster.start(options, controlPlane);
+    const running = await startRunningCluster(options, controlPlane, initialState);
     try {
       const { cluster } = running;
       slot.reservations.push(...(await reservePorts(cluster.endpoints)));
@@ -186,6 +189,8 @@ export class ClusterSlots {
       if (isNew) await setupKubernetes?.({ kubernetes: running.kubernetes as Kubernetes });
       const unfiredRules = running.takeUnfiredSetupRules();
       if (unfiredRules !== '') throw new KvorumError('KVORUM_RULE_NOT_FIRED', unfiredRules);
+      const [unsupported] = running.takeUnsupported();
+      if (unsupported !== undefined) throw new KvorumError('KVORUM_UNSUPPORTED_ON_ETCD', unsupported);
       await running.recover();
       await running.save(initialState, isNew && this.#hasExternalData);
       return running;
