@@ -313,7 +313,7 @@ test('only the main module of the commands handles signals and the exit of the p
   // gets Ctrl-C and the end of a suspension from readline, as events with the names of the signals.
   const allowed = [
     'src/cli/connect/credentials.ts',
-    'src/cli/exec/command.ts',
+    'src/cli/exec/run-command.ts',
     'src/cli/interruption.ts',
     'src/cli/pool/command.ts',
   ];

@@ -18,7 +18,7 @@ import { bypassProxy } from '../../client/grpc/proxy.js';
 import { readDescriptionFile } from '../../host/data/description-file.js';
 import { describeFileError } from '../../host/data/files.js';
 import { isSuspended } from '../../host/data/process-identity.js';
-import { type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
+import { listServingUrls, type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
 import { isPortFree } from '../../runtime/port-reservation.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
@@ -55,7 +55,7 @@ export type ConnectionValues = SomeFlagValues<typeof connectionFlags>;
 
 /** A cluster that runs on this machine. Call {@link findRunningCluster} again to see later changes. */
 export interface RunningCluster
-  extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls' | 'restrictions'> {
+  extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls' | 'kubernetes' | 'restrictions'> {
   /** An absolute path. */
   readonly dataDir: string;
 }
@@ -66,6 +66,8 @@ export interface Target {
   readonly server: Server;
   /** Undefined if the endpoints were given or are the default ones. */
   readonly cluster: RunningCluster | undefined;
+  /** The directory of `cluster`, or of the local cluster whose endpoints were given. */
+  readonly dataDir?: string | undefined;
 }
 
 interface TargetOptions {
@@ -94,10 +96,10 @@ export function defaultDataDir(environment: NodeJS.ProcessEnv = process.env): st
 export async function findRunningCluster(dataDir = defaultDataDir()): Promise<RunningCluster | undefined> {
   const record = await findRecord(dataDir);
   if (record === undefined || record.members.length === 0) return undefined;
-  const { pid, clusterId, members, labUrl, tls, restrictions } = record;
+  const { pid, clusterId, members, labUrl, tls, kubernetes, restrictions } = record;
   // A member may listen on another address of this machine than a loopback address.
   for (const url of members.flatMap(({ clientUrls }) => clientUrls)) bypassProxy(url);
-  return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls, restrictions };
+  return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls, kubernetes, restrictions };
 }
 
 /** Returns the record of the cluster that starts or runs in `dataDir`. Rejects like {@link findRunningCluster}. */
@@ -166,7 +168,8 @@ export async function findTarget(
     }
     // The directory's certificates still apply if the endpoints are those of its members.
     const isSecure = server.endpoints.every(each => urls.some(url => isSecureUrl(url) && isSameEndpoint(url, each)));
-    return { server: isSecure ? withRecordedTls(server, local?.tls) : server, cluster: undefined };
+    const access = isSecure ? withRecordedTls(server, local?.tls) : server;
+    return { server: access, cluster: undefined, dataDir: isLocal ? local?.dataDir : undefined };
   }
   if (!requiresCluster && (await selectDataDir(given, environment)) === undefined) {
     if (defaultEndpoints !== undefined) return { server, cluster: undefined };
@@ -175,12 +178,13 @@ export async function findTarget(
     return { server: await keepKvorumEndpoints(server, waitMs), cluster: undefined };
   }
   const cluster = await requireRunningCluster(dataDir, waitMs);
-  return { server: withRecordedTls({ ...server, endpoints: listEndpoints(cluster) }, cluster.tls), cluster };
+  const access = withRecordedTls({ ...server, endpoints: listEndpoints(cluster) }, cluster.tls);
+  return { server: access, cluster, dataDir: cluster.dataDir };
 }
 
 /** Returns an endpoint of each member that is up. Throws StartError if there is none. */
 export function listEndpoints({ members, dataDir }: RunningCluster): string[] {
-  const endpoints = members.flatMap(({ clientUrls, isListening }) => (isListening ? clientUrls.slice(0, 1) : []));
+  const endpoints = listServingUrls({ members });
   if (endpoints.length > 0) return endpoints;
   const failure = members.find(member => member.failure !== undefined)?.failure;
   const advice =

@@ -1,7 +1,7 @@
 /** The errors of a trial that does not reach its incident. */
 import { StartError } from '../../base/start-error.js';
 import type { Exit } from '../../host/workspace/subprocess.js';
-import { EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from '../exec/command.js';
+import { EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from '../exec/run-command.js';
 import type { Activity } from './activity.js';
 import type { ProbeState } from './expectations/probe.js';
 import { formatSection } from './lines.js';

@@ -354,7 +354,8 @@ class Trial {
   #createEnvironment(endpoints: readonly string[]): NodeJS.ProcessEnv {
     const { cluster, lab, port } = this.#resources;
     const serving = endpoints.filter((_, at) => cluster.members[at]?.name !== this.#activity.isolatedMember);
-    return { ...environmentFor(cluster, serving, lab), KVORUM_DRILL_PORT: `${port}` };
+    const access = { endpoints: serving, tls: cluster.tls?.files, dataDir: cluster.dataDir, labUrl: lab?.variable };
+    return { ...environmentFor(access), KVORUM_DRILL_PORT: `${port}` };
   }
 
   get #hasMissed(): boolean {

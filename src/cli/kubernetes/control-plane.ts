@@ -1,5 +1,5 @@
 /** The Kubernetes that `--kubernetes` runs on the cluster of `kvorum start` or `kvorum exec`. */
-import { delimiter, dirname } from 'node:path';
+import { dirname } from 'node:path';
 import { escapeBytes } from '../../base/escape.js';
 import type { KeyValue } from '../../client/kv/results.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
@@ -15,8 +15,6 @@ export interface RunningKubernetes extends Pick<Kubernetes, 'kubeconfig' | 'url'
   readonly initial: KubernetesCheckpoint;
   /** The kubectl next to the API server, if the PATH has none. */
   readonly kubectl: string | undefined;
-  /** The changes to this process's environment that point a command at this Kubernetes, and at no other. */
-  readonly environment: NodeJS.ProcessEnv;
 }
 
 interface StartSettings {
@@ -87,8 +85,8 @@ export class ControlPlane {
     const { url, version, logFile, failed } = kubernetes;
     const kubeconfig = savedPath ?? kubernetes.kubeconfig;
     const kubectl = findProgram('kubectl') === undefined ? findProgramIn('kubectl', [this.#binaries]) : undefined;
-    const environment = describeEnvironment(kubeconfig, kubectl);
-    return { kubeconfig, url, version, logFile, failed, kubectl, environment, initial };
+    cluster.host.recorder.addKubernetes({ kubeconfig, kubectl });
+    return { kubeconfig, url, version, logFile, failed, kubectl, initial };
   }
 }
 
@@ -115,20 +113,4 @@ function warnOfLostDefinitions(initial: KubernetesCheckpoint, cluster: Cluster):
     await initial.restore();
   };
   return { revision: initial.revision, restore };
-}
-
-function describeEnvironment(kubeconfig: string, kubectl: string | undefined): NodeJS.ProcessEnv {
-  // Windows spells it Path.
-  const pathName = Object.keys(process.env).find(name => name.toUpperCase() === 'PATH') ?? 'PATH';
-  const folders = [process.env.PATH, kubectl && dirname(kubectl)].filter(Boolean);
-  return {
-    KUBECONFIG: kubeconfig,
-    // envtest then starts no control plane of its own.
-    USE_EXISTING_CLUSTER: process.env.USE_EXISTING_CLUSTER || 'true',
-    // In a pod, as on many CI runners, a client may otherwise prefer the real cluster around it.
-    KUBERNETES_SERVICE_HOST: undefined,
-    KUBERNETES_SERVICE_PORT: undefined,
-    KUBERNETES_MASTER: undefined,
-    ...(kubectl !== undefined && { [pathName]: folders.join(delimiter) }),
-  };
 }

@@ -14,7 +14,12 @@ import { listRestrictions } from '../config/restrictions.js';
 import type { DataDirectory } from '../data/directory.js';
 import { describeFileError, type FileContent, toRealPath, writePrivateFile } from '../data/files.js';
 import { identifyThisProcess } from '../data/process-identity.js';
-import { RECORD_FILE, type RecordedMember, type RunningRecord } from '../data/running-record.js';
+import {
+  RECORD_FILE,
+  type RecordedKubernetes,
+  type RecordedMember,
+  type RunningRecord,
+} from '../data/running-record.js';
 import { MEMBER_PORTS_FILE, type SavedFile } from '../data/saved-files.js';
 import { reserveAnyPort } from '../endpoint/ports.js';
 import { listFreePorts } from './member-addresses.js';
@@ -31,6 +36,7 @@ export class Recorder {
   #state: 'new' | 'open' | 'closed' = 'new';
   #reservation: PortReservation | undefined;
   #labUrl: string | undefined;
+  #kubernetes: RecordedKubernetes | undefined;
   #isServing = false;
 
   constructor(resources: Resources, membership: MembershipManager, peerTls: PeerTlsOptions | undefined) {
@@ -61,6 +67,12 @@ export class Recorder {
   /** Rewrites the record after a member was added or removed, or its endpoint has opened or closed. */
   update(): void {
     if (this.#isServing) this.#rewrite();
+  }
+
+  /** Adds the Kubernetes that runs on the cluster to the record. */
+  addKubernetes(kubernetes: RecordedKubernetes): void {
+    this.#kubernetes = kubernetes;
+    this.update();
   }
 
   /** Saves ports for the next start, which a temporary directory does not have. A failure only causes a warning. */
@@ -117,6 +129,7 @@ export class Recorder {
       clusterId: this.#membership.description.clusterId,
       members: this.#isServing ? this.#members.map(describeMember) : [],
       labUrl: this.#labUrl,
+      kubernetes: this.#kubernetes,
       ...this.#fixed,
     };
   }

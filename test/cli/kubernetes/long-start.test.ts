@@ -37,7 +37,7 @@ describe('start --kubernetes', NEEDS_PROJECT, () => {
     const script = `
       ${KUBECTL} create -f b.json >&2
       kvorum lab reset --data-dir data >&2
-      ${KUBECTL} get configmaps -l test -o name`;
+      kvorum exec --running --data-dir data -- kubectl get configmaps -l test -o name`;
     assert.equal(await runScript(t, script), 'configmap/a\n');
     process.kill(findApiServers()[0] ?? assert.fail('no API server'), 'SIGKILL');
     const { code, stderr: error } = await second.waitForExit();
