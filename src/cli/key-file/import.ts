@@ -2,6 +2,7 @@
 
 import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
+import { digestKeyFile, digestKeys, noteImport } from '../../host/data/loaded-key-file.js';
 import {
   applyImport,
   type ImportPlan,
@@ -15,14 +16,14 @@ import {
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
-import { prepareServer } from '../connect/prepare-server.js';
-import { findTarget, type Target, targetFlags } from '../connect/running-cluster.js';
-import { accessFlags, connectTo } from '../connect/server.js';
+import { targetFlags } from '../connect/running-cluster.js';
+import { accessFlags } from '../connect/server.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { escapeLine } from '../terminal/escape.js';
 import { readInput, readInputLine } from '../terminal/input.js';
 import type { Printer } from '../terminal/printer.js';
 import { clearProgress, showProgress, trackKeys } from '../terminal/progress.js';
+import { findDestination } from './destination.js';
 import { explainError } from './errors.js';
 import { countKeys, formatPlan, formatResult, listKeys } from './report.js';
 
@@ -34,6 +35,7 @@ const flags = {
   prefix: { kind: 'text', placeholder: 'PREFIX', help: 'with --replace, delete only keys with this prefix' },
   yes: { kind: 'boolean', short: 'y', help: 'delete without a confirmation' },
   ...targetFlags,
+  'data-dir': { ...targetFlags['data-dir'], help: 'use the cluster in DIR, even if it is stopped' },
   ...helpFlags,
 } as const satisfies FlagTable;
 
@@ -64,27 +66,31 @@ export async function importCommand(args: readonly string[], print: Printer): Pr
   // An unset shell variable must not widen the deletion to every key.
   if (values.prefix === '') throw invalidOption('--prefix is empty; remove it to replace all keys');
   // A password precedes the file on standard input. Otherwise an invalid file is reported without a cluster.
-  const earlyTarget = path === STDIN ? await findTarget(values, process.env) : undefined;
-  const file = await readFile(path);
-  const target = earlyTarget ?? (await findTarget(values, process.env));
-  using client = connectTo(await prepareServer(target));
+  const earlyDestination = path === STDIN ? await findDestination(values) : undefined;
+  const { file, sha256 } = await readFile(path);
+  const { name, dataDir, withClient } = earlyDestination ?? (await findDestination(values));
   const replacePrefix = values.replace ? (values.prefix ?? '') : undefined;
-  const plan = await compare(client, file, replacePrefix, print);
-  if (values['dry-run']) {
-    exitWhenOutputCloses();
-    for (const part of formatPlan(plan)) print.out(part);
-    return 0;
-  }
-  if (!values.yes) await confirmDeletions(plan, target, path !== STDIN && process.stdin.isTTY === true, print);
-  await write(client, plan, print);
+  await withClient(async client => {
+    const plan = await compare(client, file, replacePrefix, print);
+    if (values['dry-run']) {
+      exitWhenOutputCloses();
+      for (const part of formatPlan(plan)) print.out(part);
+      return;
+    }
+    if (!values.yes) await confirmDeletions(plan, name, path !== STDIN && process.stdin.isTTY === true, print);
+    await write(client, plan, print);
+    if (dataDir !== undefined && sha256 !== undefined) noteImport(dataDir, sha256);
+  });
   return 0;
 }
 
-async function readFile(path: string): Promise<KeyFile> {
+/** Returns the keys, and the digest of the file unless it is a named pipe or a device. */
+async function readFile(path: string): Promise<{ file: KeyFile; sha256: string | undefined }> {
   try {
     const input = path === STDIN ? await readInput(KEY_FILE) : undefined;
     showProgress('reading the file');
-    return await (input === undefined ? readKeyFile(path) : parseKeyFile(input, 'stdin'));
+    if (input === undefined) return { sha256: digestKeyFile(path), file: await readKeyFile(path) };
+    return { sha256: digestKeys(input), file: await parseKeyFile(input, 'stdin') };
   } catch (error) {
     throw explainError(error, 'cannot read the file');
   } finally {
@@ -115,14 +121,13 @@ async function compare(
 /** Resolves if the plan deletes nothing or the user agrees, and otherwise rejects with StartError. */
 async function confirmDeletions(
   { changes }: ImportPlan,
-  { cluster, server }: Target,
+  destination: string,
   canAsk: boolean,
   print: Printer,
 ): Promise<void> {
   const keys = changes.filter(({ kind }) => kind === 'delete').map(({ key }) => key);
   if (keys.length === 0) return;
-  const where = escapeLine(cluster?.dataDir ?? server.endpoints.join(','));
-  const deletion = `--replace deletes ${countKeys(keys.length)} in ${where}: ${listKeys(keys)}`;
+  const deletion = `--replace deletes ${countKeys(keys.length)} in ${escapeLine(destination)}: ${listKeys(keys)}`;
   if (!canAsk) throw invalidOption(`${deletion}; add --yes to confirm, or --dry-run to see all changes`);
   print.error(`${deletion}\nContinue? [y/N] `);
   if (/^y(es)?$/i.test((await readInputLine()).toString().trim())) return;

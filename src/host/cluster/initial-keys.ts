@@ -5,26 +5,23 @@
  *
  * A start that finds the mark continues the import. The code for key files is loaded only if there are keys to load.
  */
-import { createHash } from 'node:crypto';
-import { statSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { KvorumError } from '../../base/errors.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { KeyFile } from '../../key-file/index.js';
-import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { attempt } from '../../runtime/file-errors.js';
-import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { nameOf } from '../config/option-names.js';
-import { OPTIONS } from '../config/schema.js';
 import { peekDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { shellQuote } from '../data/files.js';
 import { awaitsInitialKeys, INITIAL_KEYS_MARKER, setAwaitsInitialKeys } from '../data/initial-keys-marker.js';
+import { digestKeyFile } from '../data/loaded-key-file.js';
 import { KEYS_DIGEST_FILE } from '../data/saved-files.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { ResolvedOptions } from '../resolve-options.js';
+import type { Host } from './host.js';
 import type { RemoteMembers } from './remote-members.js';
 
 /** Writes the keys, and then lets the endpoints serve. Rejects with StartError. */
@@ -103,30 +100,39 @@ export function prepareInitialKeys(
 }
 
 /**
- * Records the digest of the key file, and logs if the start has skipped it. That is a warning only if the file differs
- * from that of the previous start, because a dev script passes the same file every time.
+ * Records the digest of the key file if the start has loaded it, and otherwise logs that it was skipped. That is a
+ * warning only while the file differs from the loaded one, because a dev script passes the same file every time.
  */
-export function noteKeyFile(
-  { initialKeys: path }: ResolvedOptions,
-  directory: DataDirectory,
-  wasLoaded: boolean,
-  logger: Logger,
-): void {
-  if (typeof path !== 'string' || directory.isEphemeral) return;
-  const sha256 = attempt(() => digestKeyFile(path));
-  const isChanged = sha256 !== undefined && sha256 !== directory.saved.read(KEYS_DIGEST_FILE)?.sha256;
-  // After a failure, as on a full disk, the next start warns.
-  if (isChanged) attempt(() => directory.saved.write(KEYS_DIGEST_FILE, { sha256 }));
+export async function noteKeyFile(host: Host, wasLoaded: boolean): Promise<void> {
+  const { options, directory, logger } = host.resources;
+  if (typeof options.initialKeys !== 'string' || directory.isEphemeral) return;
+  const path = resolve(options.initialKeys);
+  const sha256 = digestKeyFile(path);
+  let loaded = wasLoaded ? sha256 : directory.saved.read(KEYS_DIGEST_FILE)?.sha256;
+  // The cluster has begun without the file, or with a release that kept no digest.
+  if (loaded === undefined && sha256 !== undefined && (await hasKeysOf(host, path))) loaded = sha256;
+  // After a failure, as on a full disk, the next start compares the keys or warns.
+  attempt(() => directory.saved.write(KEYS_DIGEST_FILE, { path, sha256: loaded }));
   if (wasLoaded) return;
-  const target = directory.path === OPTIONS.dataDir.commandDefault ? '' : ` --data-dir ${shellQuote(directory.path)}`;
-  const cause = `${nameOf('initialKeys')} is only for a new cluster, and ${directory.path} has one`;
-  logger[isChanged ? 'warn' : 'info'](`${cause}; to load the file, run: kvorum import ${shellQuote(path)}${target}`);
+  const rule = `${nameOf('initialKeys')} is only for a new cluster`;
+  if (sha256 === undefined || sha256 === loaded) return logger.info(`${rule}, and ${directory.path} has one`);
+  const difference = loaded === undefined ? 'the keys of the cluster' : 'the file that the cluster has loaded';
+  // The user's shell may be in another folder, and may have variables that select another cluster.
+  const command = `kvorum import ${shellQuote(path)} --data-dir ${shellQuote(resolve(directory.path))}`;
+  logger.warn(`${options.initialKeys} differs from ${difference}, and ${rule}; to load the file, run: ${command}`);
 }
 
-/** Returns undefined for a pipe or a device, whose read could block. */
-function digestKeyFile(path: string): string | undefined {
-  if (!statSync(path).isFile()) return undefined;
-  return createHash('sha256').update(readBoundedFile(path, TEXT_FILE)).digest('hex');
+/** Returns whether an import of the key file would change nothing; false if that cannot be determined now. */
+async function hasKeysOf(host: Host, path: string): Promise<boolean> {
+  if (host.controls.topology.leader() === undefined) return false;
+  const { planImport, readKeyFile } = await import('../../key-file/index.js');
+  using client = host.client();
+  try {
+    return (await planImport(client, await readKeyFile(path))).changes.length === 0;
+  } catch {
+    // The import that the warning recommends reports the cause.
+    return false;
+  }
 }
 
 function explainLoadError(cause: unknown, { name }: KeyFile, dataDir: string | undefined): StartError {

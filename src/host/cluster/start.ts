@@ -48,6 +48,8 @@ export interface StartVariant {
   readonly parent?: { readonly log: Log; readonly fill: (directory: DataDirectory) => Promise<void> };
   /** Starts one member of several processes, and does not wait for the others. */
   readonly remote?: RemoteMembers | undefined;
+  /** Serves only the host's own clients, and records no addresses: the options that protect the cluster are unknown. */
+  readonly isOffline?: boolean;
 }
 
 /** Returns the host once its cluster has a leader and serves requests. Rejects with StartError. */
@@ -92,6 +94,7 @@ export async function startHost(options: ResolvedOptions, variant: StartVariant)
     unusedTlsWarnings(options).forEach(warn);
     releases.push(() => Promise.all(endpoints.map(endpoint => endpoint.close(0))));
     for (const each of addresses) endpoints.push(await Endpoint.bind(each, settings, http, auth, tls));
+    if (variant.isOffline) for (const endpoint of endpoints) endpoint.deferServing();
     warn(portsInUseWarning(addresses, endpoints));
 
     // Write the description of a new cluster, or check and migrate an existing one.
@@ -125,12 +128,12 @@ export async function startHost(options: ResolvedOptions, variant: StartVariant)
     if (dataDir !== undefined) await host.recorder.identifyProcess();
     await (remote?.start(host.localMember) ?? startMembers(host)).catch(throwStartError);
     await loadInitialKeys?.(host.client()).catch(throwStartError);
-    noteKeyFile(options, directory, loadInitialKeys !== undefined, logger);
+    await noteKeyFile(host, loadInitialKeys !== undefined);
     await host.incidents.noteStart(loadInitialKeys !== undefined).catch(throwStartError);
     await threads.abandon();
 
     // Serve: commands find the cluster, and its background work begins.
-    if (dataDir !== undefined) await host.recorder.open();
+    if (dataDir !== undefined && !variant.isOffline) await host.recorder.open();
     host.serve();
     warn(host.insecureListenerWarning);
     return host;

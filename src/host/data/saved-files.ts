@@ -14,7 +14,7 @@
  *   - Opening changes nothing. The first write removes the dropped files, and only then records the identity.
  *   - A file is written only if its content changes, so that a restart alerts no file watcher.
  *
- * The files are not synced: without them, a start takes other ports, keeps more backups, and repeats a warning.
+ * The files are not synced: without them, a start takes other ports, keeps more backups, and may warn of its initial keys.
  */
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -34,7 +34,7 @@ import {
 export const MEMBER_PORTS_FILE = '.kvorum-ports';
 /** The port and token of the lab. */
 export const LAB_ADDRESS_FILE = 'kvorum-lab.json';
-/** The digest of the key file that the last start with initial keys was given. */
+/** The path of the file of initial keys, and the digest of its loaded content. */
 export const KEYS_DIGEST_FILE = '.kvorum-keys-digest';
 
 const FILES = [MEMBER_PORTS_FILE, LAB_ADDRESS_FILE, BACKUP_LIST_FILE, KEYS_DIGEST_FILE] as const;

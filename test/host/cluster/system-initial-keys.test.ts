@@ -61,24 +61,41 @@ test('only a new cluster reads the file of initialKeys, and a restart logs no wa
     assert.deepEqual(await readStore(cluster), ['b=2']);
     await cluster.close();
   }
-  const ofKeys = records.filter(({ msg }) => msg.includes('kvorum import'));
+  const ofKeys = records.filter(({ msg }) => msg.includes('only for a new cluster'));
   assert.deepEqual(
     ofKeys.map(({ level }) => logger.levels.labels[level]),
     ['info', 'info'],
   );
 });
 
-test('a restart warns once about each change of the skipped file of initialKeys', async t => {
+/** Starts and closes a cluster, and returns the number of its warnings that recommend an import. */
+async function countWarnings(t: TestContext, dataDir: string, initialKeys: string): Promise<number> {
+  const lines: string[] = [];
+  const logger = pino({}, { write: line => void lines.push(line) });
+  await (await startTestCluster(t, { members: 1, dataDir, logger, logLevel: 'warn', initialKeys })).close();
+  return lines.filter(line => line.includes('kvorum import')).length;
+}
+
+test('every restart warns while the file of initialKeys differs from the loaded one', async t => {
   const { file, dataDir } = writeKeys(t, '');
-  const warnings: string[] = [];
-  for (const contents of ['a: 1', 'a: 1', 'b: 2', 'b: 2', 'a: 1']) {
+  const counts: number[] = [];
+  for (const contents of ['a: 1\nb: 2', 'a: 1\nb: 2', 'c: 3', 'c: 3', 'a: 1', 'a: 1\nb: 2']) {
     writeFileSync(file, contents);
-    const logger = pino({}, { write: line => void (line.includes('kvorum import') && warnings.push(contents)) });
-    const cluster = await startTestCluster(t, { members: 1, dataDir, logger, logLevel: 'warn', initialKeys: file });
-    assert.deepEqual(await readStore(cluster), ['a=1']);
-    await cluster.close();
+    counts.push(await countWarnings(t, dataDir, file));
   }
-  assert.deepEqual(warnings, ['b: 2', 'a: 1']);
+  assert.deepEqual(counts, [0, 0, 1, 1, 1, 0]);
+});
+
+test('a cluster without a digest, as of 0.8.0, warns until it has had the keys of the file of initialKeys', async t => {
+  const { file, dataDir } = writeKeys(t, 'a: 1');
+  const counts: number[] = [];
+  for (const value of ['0', '0', '1', '2']) {
+    const cluster = await startTestCluster(t, { members: 1, dataDir });
+    await cluster.client().put('a', value);
+    await cluster.close();
+    counts.push(await countWarnings(t, dataDir, file));
+  }
+  assert.deepEqual(counts, [1, 1, 0, 0]);
 });
 
 test('invalid initial keys fail the start before the data directory is created', async t => {
