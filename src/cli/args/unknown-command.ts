@@ -15,6 +15,10 @@ const REPLACEMENTS = new Map([
   ...['add', 'remove', 'promote'].map(name => [name, `kvorum member ${name}`] as const),
   ['revoke', 'kvorum lease revoke'],
   ['restore', 'kvorum snapshot restore for a file, or kvorum lab restore for a checkpoint'],
+  [
+    'reset',
+    'kvorum import FILE --replace to return to the keys of a file, or kvorum lab reset to return to a checkpoint',
+  ],
   ['load', 'kvorum import for a file, or kvorum lab load for writes at a fixed rate'],
 ]);
 
