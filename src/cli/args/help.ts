@@ -19,6 +19,8 @@ export interface HelpText {
   readonly about: string;
   /** Complete command lines. */
   readonly examples: readonly string[];
+  /** The positional arguments, which precede the flags. */
+  readonly arguments?: readonly Row[];
   readonly groups: Readonly<Record<string, FlagTable>>;
   /** Shown by --help-all only. */
   readonly rest?: Readonly<Record<string, FlagTable>>;
@@ -48,15 +50,14 @@ export function printHelp(values: { help?: unknown; 'help-all'?: unknown }, text
   return true;
 }
 
-function formatHelp({ usage, about, examples, groups, lists = {} }: HelpText): string {
+function formatHelp({ usage, about, examples, arguments: words, groups, lists = {} }: HelpText): string {
   const flags = Object.entries(groups).map(([title, table]): readonly [string, Row[]] => [title, toRows(table)]);
   return [
     ...usage.map((line, at) => `${at === 0 ? 'usage:' : '      '} kvorum ${line}`),
     '',
     ...wrapped(about, COLUMNS),
-    '',
-    ...examples.map(example => `  ${example}`),
-    ...sections(flags),
+    ...(examples.length === 0 ? [] : ['', ...examples.map(example => `  ${example}`)]),
+    ...sections(words === undefined ? flags : [['Arguments', words], ...flags]),
     ...sections(Object.entries(lists)),
     '',
   ].join('\n');

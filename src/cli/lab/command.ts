@@ -9,7 +9,7 @@
 import { didYouMean } from '../../base/nearest.js';
 import { invalidOption } from '../../base/start-error.js';
 import { ACTIONS, type ActionName, isAction } from '../../lab/actions.js';
-import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
+import { type AnyBody, FIELD_KINDS, type Field, type Fields } from '../../lab/fields.js';
 import { QUERIES, type QueryName } from '../../lab/queries.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp, type Row } from '../args/help.js';
@@ -69,30 +69,30 @@ const commonFlags: FlagTable = {
   json: { kind: 'boolean', help: 'print JSON on a terminal too' },
 };
 
-const flags: FlagTable = {
-  ...commonFlags,
-  ...credentialFlags,
-  ...collectFlags(),
-  ...helpFlags,
-};
+const commandFlags: FlagTable = { ...credentialFlags, ...collectFlags() };
+
+const flags: FlagTable = { ...commonFlags, ...commandFlags, ...helpFlags };
+
+const MEMBER_HELP = 'MEMBER is a name, an ID or leader.';
 
 const help: HelpText = {
-  usage: ['lab COMMAND [ARGUMENT…] [flags]'],
-  about: 'Injects faults into and inspects a running cluster that has a lab. MEMBER is a name, an ID or leader.',
+  usage: ['lab COMMAND [ARGUMENT…] [flags]', 'lab COMMAND --help'],
+  about: `Injects faults into and inspects a running cluster that has a lab. ${MEMBER_HELP}`,
   examples: [
     'kvorum lab kill leader',
     'kvorum lab partition m1',
     'kvorum lab inject --method Put --error timeout --when after',
   ],
-  groups: { Flags: flags },
+  groups: { Flags: { ...commonFlags, ...helpFlags } },
+  rest: { 'Flags of single commands': commandFlags },
   lists: { Actions: helpRows(ACTIONS), Queries: helpRows(QUERIES) },
 };
 
 /** Runs `kvorum lab` and returns the exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function labCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, texts, words: allWords } = parseArguments(args, flags);
-  if (printHelp(values, help, print)) return 0;
   const [name = '', ...words] = allWords;
+  if (name === '' && printHelp(values, help, print)) return 0;
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) {
     if (name === 'trace') throw invalidOption('unknown command lab trace; use kvorum trace');
@@ -102,6 +102,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
       (name !== '' && didYouMean(name, names)) || `; expected one of ${names.join(', ')}; see kvorum lab --help`;
     throw invalidOption(problem + hint);
   }
+  if (printHelp(values, describeCommand(name, command), print)) return 0;
   rejectOtherFlags(name, command, [...texts.keys()]);
   const body = parseBody(name, command, words, values);
   const { user, password } = values as { readonly user?: string; readonly password?: string };
@@ -118,22 +119,54 @@ function helpRows(table: Readonly<Record<string, Command>>): Row[] {
   return Object.entries(table).map(([name, command]) => [formatUsage(name, command), command.description]);
 }
 
-/** Formats a command's usage, such as `delay MEMBER MEMBER TIME`. */
-function formatUsage(name: string, { fields }: Command): string {
-  const positional = Object.entries(fields).filter(([, { flag }]) => flag === undefined);
-  const words = positional.map(([fieldName, field]) => {
-    const word = field.kind === 'text' ? fieldName.toUpperCase() : placeholderOf(field);
-    return field.isOptional === true ? `[${word}]` : word;
+/** Returns the help of one command. */
+function describeCommand(name: string, command: Command): HelpText {
+  const { description, fields } = command;
+  const rows = listArguments(command).map(({ word, fieldName, field }, _, all): Row => {
+    // The description of a flag may refer to one of several members by its field.
+    const label = all.filter(other => other.word === word).length > 1 ? `\`${fieldName}\`, ` : '';
+    const choices = field.choices === undefined ? '' : `: ${field.choices.join(', ')}`;
+    return [word, label + field.description + choices];
   });
+  const takesMember = Object.values(fields).some(({ kind }) => kind === 'member' || kind === 'groups');
+  const sentence = `${description.charAt(0).toUpperCase()}${description.slice(1)}.`;
+  return {
+    usage: [`lab ${formatUsage(name, command)} [flags]`],
+    about: takesMember ? `${sentence} ${MEMBER_HELP}` : sentence,
+    examples: [],
+    ...(rows.length > 0 && { arguments: rows }),
+    groups: { Flags: listFlags(name, command) },
+  };
+}
+
+/** Returns the positional fields of a command, each with its word in the usage. */
+function listArguments({ fields }: Command): { word: string; fieldName: string; field: Field }[] {
+  return Object.entries(fields)
+    .filter(([, { flag }]) => flag === undefined)
+    .map(([fieldName, field]) => {
+      const word = field.kind === 'text' ? fieldName.toUpperCase() : placeholderOf(field);
+      return { word, fieldName, field };
+    });
+}
+
+/** Returns the flags that a command accepts, beginning with its own. */
+function listFlags(name: string, { fields }: Command): FlagTable {
+  const own = Object.values(fields).flatMap(field => (field.flag === undefined ? [] : [[field.flag, toFlag(field)]]));
+  return { ...Object.fromEntries(own), ...commonFlags, ...(USER_COMMANDS.has(name) && credentialFlags), ...helpFlags };
+}
+
+/** Formats a command's usage, such as `delay MEMBER MEMBER TIME`. */
+function formatUsage(name: string, command: Command): string {
+  const words = listArguments(command).map(({ word, field }) => (field.isOptional === true ? `[${word}]` : word));
   return [name, ...words].join(' ');
 }
 
 /** Throws StartError if one of the `given` flags belongs to another command. */
-function rejectOtherFlags(name: string, { fields }: Command, given: readonly string[]): void {
-  const shared = { ...commonFlags, ...helpFlags, ...(USER_COMMANDS.has(name) && credentialFlags) };
-  const known = [...Object.keys(shared), ...Object.values(fields).map(({ flag }) => flag)];
-  const unknown = given.find(flag => !known.includes(flag));
-  if (unknown !== undefined) throw invalidOption(`kvorum lab ${name} has no flag --${unknown}; see kvorum lab --help`);
+function rejectOtherFlags(name: string, command: Command, given: readonly string[]): void {
+  const known = listFlags(name, command);
+  const unknown = given.find(flag => !Object.hasOwn(known, flag));
+  if (unknown === undefined) return;
+  throw invalidOption(`kvorum lab ${name} has no flag --${unknown}; see kvorum lab ${name} --help`);
 }
 
 /** Builds the request body from the command line. Throws StartError for invalid arguments. */
