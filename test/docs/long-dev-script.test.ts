@@ -47,6 +47,10 @@ test('the dev script seeds once, keeps its data, and serves a second terminal', 
       ({ code }) => code === 0 && terminal.stdout.split('mode: ').length > 2,
     );
     assert.ok(stdout.includes(`\n${await read('kvorum: console ')}\n`), stdout);
+    const line = blocks.find(({ text }) => text.includes('--running'))?.text ?? assert.fail('no second replica');
+    const replica = startCommand(t, '/bin/sh', ['-c', line], { cwd, env, detached: true });
+    await replica.waitForLine('mode: test', 'stdout');
+    await replica.stop('SIGTERM');
     assert.doesNotMatch(terminal.stdout, /WARN.*initial-keys/);
     terminal.child.stdin.write('\x03');
     await terminal.waitForExit();
