@@ -13,6 +13,9 @@ type OptionName = keyof ClusterOptions | keyof ClusterTlsOptions;
 
 const SPECS: OptionSpecs = { ...OPTIONS, ...TLS_OPTIONS };
 
+/** The options that tune kvorum's threads. A test has the same results without them. */
+export const IGNORED_OPTIONS = ['threads', 'tuneV8'] as const;
+
 /** The options that are not passed on: the cluster applies them itself, or they make no difference to a test. */
 const WITHOUT_FLAG: readonly OptionName[] = [
   'members',
@@ -25,18 +28,16 @@ const WITHOUT_FLAG: readonly OptionName[] = [
   'ephemeral',
   'unsafeNoFsync',
   'keepProcessAlive',
-  'tuneV8',
-  'threads',
-  'reportedFeatureGates',
+  ...IGNORED_OPTIONS,
   'logger',
   'logLevel',
   'logFormat',
   'logOutputs',
 ];
 
-const TEMPORARY_DATA = 'its data is temporary, and comes from initial keys or from the tests';
-const FREE_PORTS = 'its members listen on 127.0.0.1';
-const ONLY_KVORUM = 'only kvorum has that feature';
+const TEMPORARY_DATA = 'a cluster of etcd has temporary data, and can load only initial keys';
+const FREE_PORTS = 'a cluster of etcd chooses its own addresses on 127.0.0.1';
+const ONLY_KVORUM = 'etcd lacks that feature';
 
 /** The options that a cluster on etcd cannot have, with the reason. */
 const UNSUPPORTED: { readonly [Name in OptionName]?: string } = {
@@ -48,6 +49,7 @@ const UNSUPPORTED: { readonly [Name in OptionName]?: string } = {
   advertiseClientUrls: FREE_PORTS,
   listenMetricsUrls: FREE_PORTS,
   initialMembers: FREE_PORTS,
+  reportedFeatureGates: 'etcd gets only the feature gates that have an effect on kvorum',
   lab: ONLY_KVORUM,
   startAddedMembers: ONLY_KVORUM,
   backupDir: ONLY_KVORUM,
@@ -63,10 +65,10 @@ const GATE_FLAGS: Readonly<Record<string, string>> = {
   StopGRPCServiceOnDefrag: 'stop-grpc-service-on-defrag',
 };
 
-/** Throws StartError for an option that no etcd takes. An option that is switched off counts as absent. */
-export function checkSupported(given: ClusterOptions): void {
+/** Throws StartError for an option that no etcd takes. `source` is the flag or variable that selects etcd. */
+export function checkSupported(given: ClusterOptions, source: string): void {
   for (const [name, reason] of Object.entries(UNSUPPORTED) as [keyof ClusterOptions, string][]) {
-    if ((given[name] ?? false) !== false) throw unsupportedOption(nameOf(name), 'etcd', reason);
+    if ((given[name] ?? false) !== false) throw unsupportedOption(nameOf(name), source, reason);
   }
 }
 
@@ -121,7 +123,8 @@ function flagOf({ flag, gate = '' }: OptionSpec): string | undefined {
   return flag ?? GATE_FLAGS[gate];
 }
 
-function unsupportedOption(name: string, server: string, reason: string): StartError {
-  const message = `cannot use ${name} on ${server}: ${reason}; remove the option, or run these tests on kvorum`;
+/** Returns the error for an option or a flag that cannot be used with `server`. */
+export function unsupportedOption(name: string, server: string, reason = ONLY_KVORUM): StartError {
+  const message = `cannot use ${name} with ${server}: ${reason}; remove ${name}, or run on kvorum`;
   return new StartError('KVORUM_UNSUPPORTED_ON_ETCD', message);
 }

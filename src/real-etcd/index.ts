@@ -3,6 +3,7 @@ import { escapeLine } from '../base/escape.js';
 import { StartError } from '../base/start-error.js';
 import { readInitialKeys } from '../host/cluster/initial-keys.js';
 import { openHostLog } from '../host/cluster/start.js';
+import { nameOf } from '../host/config/option-names.js';
 import type { ClusterOptions } from '../host/config/options.js';
 import { type ResolvedOptions, resolveOptions } from '../host/resolve-options.js';
 import { Workspace } from '../host/workspace/workspace.js';
@@ -11,7 +12,7 @@ import { withoutAsyncContext } from '../runtime/async-context.js';
 import { findBaseDirectory } from '../runtime/base-directory.js';
 import { keepAliveUntil } from '../runtime/hold-process.js';
 import { EtcdCluster } from './cluster.js';
-import { checkSupported, explainUnknownFlag, prepareFlags } from './flags.js';
+import { checkSupported, explainUnknownFlag, IGNORED_OPTIONS, prepareFlags } from './flags.js';
 import { launchMembers, type MemberProcess } from './launcher.js';
 import { type EtcdProgram, findEtcdForTests } from './program.js';
 
@@ -20,6 +21,7 @@ export { type EtcdState, EtcdStates } from './state.js';
 
 /** By the command that names them. */
 const programs = new Map<string, Promise<EtcdProgram>>();
+const printedLines = new Set<string>();
 
 /**
  * Starts a cluster of the etcd that `command` names. `source` is the flag or variable that has given the command. The
@@ -27,18 +29,21 @@ const programs = new Map<string, Promise<EtcdProgram>>();
  */
 export async function startEtcdCluster(command: string, source: string, given: ClusterOptions): Promise<EtcdCluster> {
   const start = async (): Promise<EtcdCluster> => {
-    checkSupported(given);
+    checkSupported(given, source);
     const options = resolveOptions(given, findBaseDirectory(given));
-    const program = programs.get(command) ?? findEtcdForTests(command, source).then(announce);
-    programs.set(command, program);
-    return await launchCluster(await program, options);
+    const finding = programs.get(command) ?? findEtcdForTests(command, source);
+    programs.set(command, finding);
+    const program = await finding;
+    printOnce(`using etcd ${program.version} at ${program.path}`);
+    for (const name of IGNORED_OPTIONS) if (given[name]) printOnce(`etcd lacks ${nameOf(name)}, which is ignored`);
+    return await launchCluster(program, options);
   };
   return await keepAliveUntil(withoutAsyncContext(start));
 }
 
-function announce(program: EtcdProgram): EtcdProgram {
-  process.stderr.write(`kvorum: using etcd ${escapeLine(`${program.version} at ${program.path}`)}\n`);
-  return program;
+function printOnce(line: string): void {
+  if (!printedLines.has(line)) process.stderr.write(`kvorum: ${escapeLine(line)}\n`);
+  printedLines.add(line);
 }
 
 async function launchCluster(program: EtcdProgram, options: ResolvedOptions): Promise<EtcdCluster> {

@@ -30,7 +30,9 @@ export async function readEtcdProgram(path: string): Promise<EtcdProgram | undef
 /** Returns the etcd that tests run on. `source` is the flag or variable that names it. Rejects with StartError. */
 export async function findEtcdForTests(command: string, source: string): Promise<EtcdProgram> {
   const reject = (problem: string) =>
-    invalidOption(`${source}: ${escapeLine(command)} ${problem}; give the absolute path of etcd 3.4 or later`);
+    invalidOption(
+      `${source}: ${command === '' ? 'an empty path' : escapeLine(command)} ${problem}; give the absolute path of etcd 3.4 or later`,
+    );
   const path = findProgram(command);
   if (path === undefined) throw reject('does not exist or is not an executable file');
   const program = await readEtcdProgram(path);

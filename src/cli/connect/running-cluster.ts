@@ -19,6 +19,7 @@ import { readDescriptionFile } from '../../host/data/description-file.js';
 import { describeFileError } from '../../host/data/files.js';
 import { isSuspended } from '../../host/data/process-identity.js';
 import { listServingUrls, type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
+import { findEtcdCommand } from '../../runtime/etcd-variable.js';
 import { isPortFree } from '../../runtime/port-reservation.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
@@ -126,6 +127,10 @@ export async function requireRunningCluster(
   const options = { delayMs: POLL_INTERVAL_MS, timeoutMs: waitMs };
   const awake = await reportWait(`a running cluster in ${dataDir}`, poll(realClock, findAwake, options));
   if (awake !== undefined) return awake;
+  if (dataDir === findExecDataDir() && findEtcdCommand() !== undefined) {
+    const message = 'this command needs a cluster of kvorum, but exec runs etcd; for kvorum lab, add --lab to exec';
+    throw new StartError('KVORUM_UNSUPPORTED_ON_ETCD', message);
+  }
   const isOfStart = dataDir === defaultDataDir() && findExecDataDir() === undefined;
   const message =
     cluster === undefined

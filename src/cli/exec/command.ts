@@ -8,13 +8,15 @@
  * `kill -9` of this process, a watchdog terminates the command and removes the temporary data. On Windows, the system
  * terminates the command.
  *
- * With --running, the command gets a cluster that another process runs (running.ts).
+ * With --running, the command gets a cluster that another process runs (running.ts), and with --etcd one of a
+ * real etcd (etcd.ts).
  */
 
 import { invalidOption } from '../../base/start-error.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import { MEMBERS_MAX, resolveOptions } from '../../host/resolve-options.js';
 import { Workspace } from '../../host/workspace/workspace.js';
+import { ETCD_VARIABLE, findEtcdCommand } from '../../runtime/etcd-variable.js';
 import { clusterOptions, readFlagsAndCommand, readLabFlags } from '../args/cluster-options.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
@@ -38,7 +40,13 @@ const ownFlags = {
   ...CHAOS_FLAGS,
 } as const satisfies FlagTable;
 
-const parsedFlags = { ...ownFlags, ...RUNNING_FLAG };
+/** The flags that select another cluster than a new one of kvorum. `drill` does not have them. */
+const serverFlags = {
+  ...RUNNING_FLAG,
+  etcd: { kind: 'text', placeholder: 'PATH', help: `run a cluster of this real etcd (or set ${ETCD_VARIABLE})` },
+} as const satisfies FlagTable;
+
+const parsedFlags = { ...ownFlags, ...serverFlags };
 
 /** For the help only: these flags of `start` have other defaults or effects here. */
 export const commonFlags = {
@@ -63,9 +71,10 @@ const help: HelpText = {
   examples: [
     'kvorum exec -- go test ./...',
     'kvorum exec --kubernetes --manifests config/crd -- go test ./...',
+    'kvorum exec --etcd /usr/bin/etcd -- make test',
     'kvorum exec --tls --chaos --seed 7 -- npm test',
   ],
-  groups: { Flags: { ...RUNNING_FLAG, ...commonFlags } },
+  groups: { Flags: { ...serverFlags, ...commonFlags } },
   rest: startFlags(commonFlags),
 };
 
@@ -77,11 +86,11 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   const values = toValues({ ...parsedFlags, ...helpFlags }, given);
   if (printHelp(values, help, print)) return 0;
   if (command === undefined) throw invalidOption('no command to run; add it after --: kvorum exec -- COMMAND');
-  if (values.running) {
-    const env = await findRunningEnvironment(given);
+  const runWith = async (env: NodeJS.ProcessEnv): Promise<number> => {
     await using workspace = new Workspace('exec');
     return await runCommand(command, rest, env, workspace, print, trapSignals);
-  }
+  };
+  if (values.running) return await runWith(await findRunningEnvironment(given));
   const { texts } = readFlagsAndCommand('exec', args, process.env, parsedFlags);
   if (values.tls) texts.set('auto-tls', 'true');
   if (!texts.has('data-dir')) texts.set('ephemeral', 'true');
@@ -93,6 +102,11 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   }
   // Under chaos, the members' warnings would only repeat the faults.
   if (!texts.has('log-level')) texts.set('log-level', seed === undefined ? 'warn' : 'error');
+  const etcd = values.etcd ?? findEtcdCommand();
+  if (etcd !== undefined) {
+    const { runOnEtcd } = await import('./etcd.js');
+    return await runOnEtcd(etcd, values.etcd === undefined ? ETCD_VARIABLE : '--etcd', texts, print, runWith);
+  }
   const controlPlane = await prepareKubernetes(texts);
   // The command resets Kubernetes through the lab.
   const wantsLab = readLabFlags(texts) ?? controlPlane !== undefined;

@@ -212,6 +212,8 @@ async function runAction(lab: LabAddress, name: ActionName, body: AnyBody, paint
 /** Runs a query. Returns a table if there is `paint`, and otherwise the response as indented JSON. */
 async function runQuery(lab: LabAddress, name: QueryName, query: AnyBody, paint: Paint | undefined): Promise<string> {
   const response = await requestLab(lab, `${name}?${formatQuery(query)}`, {});
-  if (paint === undefined || name === 'openapi') return JSON.stringify(response, undefined, 2);
+  // The state of a real etcd, which names its server, lacks most columns of the table.
+  if (paint === undefined || name === 'openapi' || 'server' in Object(response))
+    return JSON.stringify(response, undefined, 2);
   return formatQueryResult(name, response, paint);
 }

@@ -107,10 +107,11 @@ function readHistory(metrics: Metrics): StoreHistory | null {
   return measureHistory({ keys, revision, compactRevision, keyRevisions: metrics.get('kvorum_key_revisions') });
 }
 
-/** Returns undefined if the lab does not respond. */
+/** Returns undefined if the lab does not respond, or belongs to a real etcd, whose state has few fields. */
 export async function readLabState(url: string): Promise<ClusterState | undefined> {
   const request = requestLab(parseLabUrl(url), 'state', { signal: AbortSignal.timeout(LAB_TIMEOUT_MS) });
-  return (await request.catch(() => undefined)) as ClusterState | undefined;
+  const state = await request.catch(() => undefined);
+  return 'server' in Object(state) ? undefined : (state as ClusterState | undefined);
 }
 
 function probeAll(urls: readonly string[], server: Server, timeoutMs: number, isThorough: boolean): Promise<Probe[]> {
