@@ -8,7 +8,6 @@
 import type { EtcdClient, LeaseTimeToLive } from '../client/client.js';
 import { findNamedLeases } from '../host/cluster/named-leases.js';
 import type { AdvanceOptions, AdvanceResult } from '../host/cluster/test-cluster.js';
-import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { poll } from '../runtime/retry.js';
 import { callForEach, readLeases, renewLease, revokeLease } from './leases.js';
@@ -22,24 +21,23 @@ const EXPIRY_POLL_MS = 20;
 /** Waits for `options.seconds`, which must be valid. Rejects with StartError or EtcdError. */
 export async function waitForLeases(client: EtcdClient, options: AdvanceOptions): Promise<AdvanceResult> {
   const { seconds } = options;
-  const { keep, expire } = await findNamedLeases(
-    client,
-    { keep: options.keep ?? [], expire: options.expire ?? [] },
-    {},
-  );
+  const names = { keep: options.keep ?? [], expire: options.expire ?? [] };
+  const { keep, expire } = await findNamedLeases(client, names, {});
   const before = await readLeases(client, await client.leases());
   const startMs = realClock.nowMs();
   const endsWithin = (id: bigint, passed: number): boolean => secondsLeftMax(before.get(id)) <= passed;
   // A new leader extends a lease beyond its TTL.
   const hasOutlivedTtl = (id: bigint, passed: number): boolean => (before.get(id)?.grantedTtlSeconds ?? 0) <= passed;
   const unrevoked = new Set(expire);
-  for (let passed = 0; ; passed = Math.min(seconds, (realClock.nowMs() - startMs) / 1_000)) {
+  const leftMs = (): number => Math.max(0, startMs + seconds * 1_000 - realClock.nowMs());
+  const hasPassed = async (): Promise<boolean> => {
+    const passed = seconds - leftMs() / 1_000;
     await callForEach(keep, id => renewLease(client, id));
     const due = [...unrevoked].filter(id => endsWithin(id, passed) || hasOutlivedTtl(id, passed));
     await callForEach(due, id => revokeLease(client, id).then(() => unrevoked.delete(id)));
-    if (passed === seconds) break;
-    await sleep(realClock, Math.max(0, Math.min(STEP_MS, startMs + seconds * 1_000 - realClock.nowMs())));
-  }
+    return passed === seconds;
+  };
+  await poll(realClock, hasPassed, { delayMs: () => Math.min(STEP_MS, leftMs()) });
   let overdue = [...before.keys()].filter(id => endsWithin(id, seconds));
   const haveEnded = async (): Promise<boolean> => {
     const existing = new Set(await client.leases());

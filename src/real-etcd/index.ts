@@ -75,8 +75,8 @@ async function launchCluster(program: EtcdProgram, options: ResolvedOptions): Pr
 function checkOwnServers(program: EtcdProgram, processes: readonly MemberProcess[]): void {
   const other = processes.find(({ log }) => log.raft === undefined);
   if (other === undefined) return;
-  const message = `etcd ${program.version} did not start: another server responds at ${other.clientUrl}; choose another port`;
-  throw new StartError('KVORUM_ADDRESS_IN_USE', message);
+  const problem = `etcd ${program.version} did not start: another server responds at ${other.clientUrl}`;
+  throw new StartError('KVORUM_ADDRESS_IN_USE', `${problem}; choose another port`);
 }
 
 function explainStartFailure(program: EtcdProgram, cause: Error): StartError {

@@ -60,7 +60,8 @@ test('a start on etcd that fails gives one line with the cause, and runs no comm
   if (old === undefined) return;
   const cwd = temporaryDirectory(t);
   const createFake = (name: string, version: string): string => {
-    const script = `#!/bin/sh\ncase $1 in --version) echo "etcd Version: ${version}";; --help) ;; *) echo broken >&2; exit 3;; esac`;
+    const script = `#!/bin/sh
+      case $1 in --version) echo "etcd Version: ${version}";; --help) ;; *) echo broken >&2; exit 3;; esac`;
     writeFileSync(join(cwd, name), script, { mode: 0o755 });
     return `./${name}`;
   };

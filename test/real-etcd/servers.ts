@@ -46,7 +46,7 @@ export function testOn(servers: readonly Server[], title: string, body: (t: Test
     test(`${server === 'kvorum' ? server : `etcd ${server}`}: ${title}`, async t => {
       const path = server === 'kvorum' ? '' : (await requireEtcd(t, server))?.server;
       if (path === undefined) return;
-      process.env.KVORUM_ETCD = process.env.TRY_ETCD ?? path;
+      process.env.KVORUM_ETCD = path;
       await body(t);
     });
   }

@@ -118,7 +118,8 @@ export class RunningEtcd extends RunningCluster {
 
   report(): string {
     this.#readEtcdLog();
-    const lines = this.#etcdLog.toSorted().join('\n');
+    const timeOf = (line: string): string => line.slice(0, line.indexOf(' '));
+    const lines = this.#etcdLog.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).join('\n');
     const ofEtcd = lines && `Warnings and elections of etcd during the failed test:\n\n${lines}\n`;
     const unsupported = this.listUnsupported().map(message => `${message}\n`);
     return [this.log?.read('Cluster log'), this.log && ofEtcd, ...unsupported].filter(Boolean).join('\n');
