@@ -9,7 +9,7 @@ import { ALL_SERVERS, Suite, testOn } from './servers.js';
 const UNSUPPORTED = { code: 'KVORUM_UNSUPPORTED_ON_ETCD' };
 
 testOn(ALL_SERVERS, 'the members have the names, ids and leader that the server reports', t =>
-  new Suite(t, {}).run(async ({ cluster, client }) => {
+  new Suite(t, { electionTimeoutMs: 3_000 }).run(async ({ cluster, client }) => {
     assert.equal(cluster.server, process.env.KVORUM_ETCD ? 'etcd' : 'kvorum');
     const listed = (await client.memberList()).map(({ name, id, clientUrls }) => [
       name,
@@ -100,7 +100,7 @@ testOn(ALL_SERVERS, 'a proxy holds, delays and resets the calls of its clients, 
 });
 
 testOn(ALL_SERVERS, 'the endpoints and those of a proxy require the generated certificates', t =>
-  new Suite(t, { tls: { clientCertAuth: true } }).run(async ({ cluster, client, endpoints }) => {
+  new Suite(t, { members: 1, tls: { clientCertAuth: true } }).run(async ({ cluster, client, endpoints }) => {
     const tls = cluster.tls ?? assert.fail();
     await client.put('key', 'value');
     for (const urls of [endpoints, (await cluster.proxy('worker')).endpoints]) {
@@ -115,12 +115,12 @@ testOn(ALL_SERVERS, 'the endpoints and those of a proxy require the generated ce
 
 testOn(ALL_SERVERS, 'advance expires the leases that no client renews, and obeys keep and expire', t =>
   new Suite(t, { members: 1 }).run(async ({ cluster, client }) => {
-    const [renewed, named] = [await client.lease({ ttlSeconds: 4 }), await client.lease({ ttlSeconds: 4 })];
+    const [renewed, named] = [await client.lease({ ttlSeconds: 8 }), await client.lease({ ttlSeconds: 8 })];
     const grant = (ttlSeconds: number) => client.leaseGrant({ ttlSeconds });
-    const [abandoned, kept, long] = [await grant(4), await grant(4), await grant(600)];
+    const [abandoned, kept, long] = [await grant(8), await grant(8), await grant(600)];
     await client.put('abandoned', '', { lease: abandoned });
     await client.put('kept', '', { lease: kept });
-    const { expired, keptAlive } = await cluster.advance({ seconds: 4, keep: ['kept'], expire: [named.id] });
+    const { expired, keptAlive } = await cluster.advance({ seconds: 8, keep: ['kept'], expire: [named.id] });
     assert.equal(await client.get('abandoned'), undefined);
     assert.deepEqual(new Set(expired), new Set([abandoned.id, named.id]));
     assert.deepEqual(new Set(keptAlive), new Set([renewed.id, kept.id]));

@@ -164,6 +164,17 @@ testOn(ALL_SERVERS, 'sequential and concurrent tests begin with the data of a be
   assert.equal((await ofHook?.get('c'))?.value, '3');
 });
 
+testOn(ETCD_RELEASES, 'a reset after changes of keys, leases and users restarts no member', async t => {
+  const suite = new Suite(t, { members: 1, initialKeys: { a: '1' }, setup: ({ client }) => enableAuth(client) });
+  const revision = await suite.run(async ({ client }) => {
+    await client.user.add('ann', 'pw');
+    for (const value of 'xyz') await client.put('a', value);
+    return (await client.put('b', '', { lease: await client.leaseGrant({ ttlSeconds: 60 }) })).revision;
+  });
+  // A cluster that starts again without data has lower revisions.
+  assert.ok((await suite.run(({ client }) => client.status())).revision > revision);
+});
+
 testOn(ETCD_RELEASES, "the history of earlier tests does not use up a test's quota", async t => {
   const suite = new Suite(t, { members: 1, quotaBackendBytes: 8 << 20 });
   for (let at = 0; at < 6; at++) {
