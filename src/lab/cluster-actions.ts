@@ -71,7 +71,8 @@ async function listInactiveAfter(cluster: Cluster, action: unknown): Promise<Pic
 
 /** The message of a failed action reaches every subscriber, so with authentication it must not quote a key. */
 function rethrowWithoutKeys(cluster: Cluster, error: unknown): never {
-  if (!isAuthEnabled(cluster) || !(error instanceof StartError)) throw error;
+  // The lab of a real etcd has no subscribers.
+  if (cluster.server === 'etcd' || !isAuthEnabled(cluster) || !(error instanceof StartError)) throw error;
   throw new StartError(error.code, error.message.replace(/ ".*"/, ''));
 }
 
