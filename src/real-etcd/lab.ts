@@ -2,6 +2,7 @@
  * The lab of a cluster on a real etcd, for the pool and for `kvorum exec --lab`. It has the routes that need only the
  * public methods of a cluster, and `reset`. Every other route responds with 501.
  */
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ClusterProxy } from '../host/cluster/proxy.js';
 import { checkCredentials } from '../lab/access.js';
 import { CLUSTER_HANDLERS, parseAction } from '../lab/cluster-actions.js';
@@ -56,7 +57,7 @@ export async function openEtcdLab(etcd: EtcdCluster, { reset, proxy, onAction }:
     throw etcd.unsupported.reject(`the lab's query ${name}`);
   }
 
-  const server: LocalServer = await serveLocally(async (request, response, { pathname, searchParams }) => {
+  async function serve(request: IncomingMessage, response: ServerResponse, { pathname, searchParams }: URL) {
     checkCredentials(request.headers, server.token);
     const name = /^\/lab\/(.*)$/.exec(pathname)?.[1];
     if (name === undefined || OTHER_ROUTES.includes(name)) throw etcd.unsupported.reject(`the lab's route ${pathname}`);
@@ -67,7 +68,15 @@ export async function openEtcdLab(etcd: EtcdCluster, { reset, proxy, onAction }:
     const disconnected = new AbortController();
     response.once('close', () => disconnected.abort());
     send(response, 200, await runQuery(name, searchParams, disconnected.signal));
-  });
+  }
+
+  const server: LocalServer = await serveLocally((request, response, url) =>
+    serve(request, response, url).catch(error => {
+      // The caller skips its own test, so the error must not fail the other tests of a shared cluster.
+      if (request.headers['kvorum-can-skip'] === 'true') etcd.unsupported.forget(error);
+      throw error;
+    }),
+  );
   return server;
 }
 

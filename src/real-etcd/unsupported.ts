@@ -2,24 +2,31 @@
 import { StartError } from '../base/start-error.js';
 
 export class UnsupportedFeatures {
-  readonly #messages = new Set<string>();
+  /** One for each error. */
+  #messages: string[] = [];
 
   /** Returns the error for `feature`, and records its message. */
   reject(feature: string, remedy?: string): StartError {
     const error = createUnsupportedError(feature, remedy);
-    this.#messages.add(error.message);
+    this.#messages.push(error.message);
     return error;
+  }
+
+  /** Forgets one error, for which the caller skips its test. */
+  forget({ message }: Error): void {
+    const at = this.#messages.lastIndexOf(message);
+    if (at !== -1) this.#messages.splice(at, 1);
   }
 
   /** The messages since the last `take`, oldest first. */
   get messages(): string[] {
-    return [...this.#messages];
+    return [...new Set(this.#messages)];
   }
 
   /** Returns the messages, and forgets them. */
   take(): string[] {
     const { messages } = this;
-    this.#messages.clear();
+    this.#messages = [];
     return messages;
   }
 }
