@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { relative } from 'node:path';
+import type { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterProxy } from '../host/cluster/proxy.js';
 import type { ResourceScope } from '../host/cluster/resource-scope.js';
 import { ExtraAddress } from '../host/endpoint/extra-address.js';
@@ -29,6 +30,7 @@ const PROXY_NAME = 'default';
 
 /** The response to `POST /clusters`. */
 export interface Loan {
+  readonly server: Cluster['server'];
   readonly endpoints: readonly string[];
   /** The lab's URL with its token. */
   readonly lab: string;
@@ -38,7 +40,7 @@ export interface Loan {
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
   /** The path of a kubeconfig, with the option `kubernetes`. */
   readonly kubeconfig: string | undefined;
-  /** The files and directories that the options name, relative to the pool's directory. A cache of results needs them. */
+  /** For a cache of results: the paths in the options and that of the etcd binary, relative to the pool's directory. */
   readonly inputs: readonly string[];
 }
 
@@ -52,8 +54,9 @@ export async function openLoan(running: RunningCluster, scope: ResourceScope, us
   const lab = await openLoanLab(running, proxy, scope, recordPorts);
   recordPorts();
   const kubeconfig = kubernetes && (await relayApiServer(kubernetes, id, scope, usedPorts));
-  const inputs = running.inputs.paths.map(path => relative('', path) || '.');
-  return { endpoints: proxy.endpoints, lab, id, tls: cluster.tls?.files, kubeconfig, inputs };
+  const programs = running instanceof RunningEtcd ? running.etcd.members.map(({ process }) => process.command[0]) : [];
+  const inputs = [...running.inputs.paths, ...new Set(programs)].map(path => relative('', path) || '.');
+  return { server: cluster.server, endpoints: proxy.endpoints, lab, id, tls: cluster.tls?.files, kubeconfig, inputs };
 }
 
 /** Opens the lab of a loan, and returns its URL with the token. */
@@ -64,8 +67,15 @@ async function openLoanLab(
   onAction: () => void,
 ): Promise<string> {
   if (running instanceof RunningEtcd) {
-    const lab = await openEtcdLab(running.etcd, { proxy, onAction, reset: () => running.restore(INITIAL) });
-    scope.add(() => lab.close());
+    const resets: Promise<void>[] = [];
+    const reset = (): Promise<void> => {
+      const restored = running.restore(INITIAL);
+      resets.push(restored);
+      return restored;
+    };
+    const lab = await openEtcdLab(running.etcd, { proxy, onAction, reset });
+    // A reset that the test has not awaited would delete the keys of the next test.
+    scope.add(async () => void (await Promise.allSettled([lab.close(), ...resets])));
     return lab.url;
   }
   const initial = (running as RunningKvorum).checkpointOf(INITIAL);

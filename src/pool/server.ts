@@ -3,7 +3,7 @@
  *
  *     POST /clusters             responds with one line, and lends the cluster until the caller closes the response
  *     GET /clusters/ID/report    the log and the last requests of that loan, as text
- *     POST /clusters/ID/check    the message for its rules that have never fired, as text; each rule is reported once
+ *     POST /clusters/ID/check    its rules that have never fired and its requests that etcd cannot serve, as text, once
  *     DELETE /clusters/ID        ends the loan, and responds with its report
  *
  * A caller that names its test, as in `POST /clusters?test=NAME`, promises to end the loan with DELETE. If the loan ends
@@ -110,9 +110,9 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
 
 /** Returns why a test that has passed must fail, or an empty string. A test that names its rules shares the cluster. */
 function takeProblems(running: RunningCluster, rules: ReadonlySet<number> | undefined): string {
-  const unsupported = running.takeUnsupported();
-  // On a shared cluster, another test may have met the feature that etcd lacks.
-  return [...(rules === undefined ? unsupported : []), running.takeUnfiredRules(rules)].filter(Boolean).join('\n');
+  // On a shared cluster, another test may have met the feature that etcd lacks, so the message waits for the last check.
+  const unsupported = rules === undefined ? running.takeUnsupported() : [];
+  return [...unsupported, running.takeUnfiredRules(rules)].filter(Boolean).join('\n');
 }
 
 /** Reads `?rules=1,2`. Returns undefined without that parameter. */

@@ -4,9 +4,8 @@ import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
 import { join, resolve } from 'node:path';
-import { after, type TestContext, test } from 'node:test';
-import { connect } from 'kvorum';
-import type { ClusterState, Leader } from '../../src/lab/responses.js';
+import { after, test } from 'node:test';
+import type { Leader } from '../../src/lab/responses.js';
 import { isPortFree } from '../../src/runtime/port-reservation.js';
 import { portOf } from '../../src/testing/core/options.js';
 import { requestLab } from '../lab/lab-request.js';
@@ -15,32 +14,13 @@ import { KVORUM, startCommand } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { NO_ELECTIONS } from '../support/timeouts.js';
-import { type BorrowedCluster, borrow, startPool } from './pool-client.js';
+import { act, type BorrowedCluster, borrow, callPool, connectTo, readState, startPool } from './pool-client.js';
 
 const ONE_MEMBER = { ...NO_ELECTIONS, members: 1 };
 
 // With one cluster, a caller gets it only after the previous loan has ended.
 const pool = await startPool(undefined, ['--max-clusters=1']);
 after(() => pool.command.stop());
-
-function connectTo(t: TestContext, { endpoints }: Pick<BorrowedCluster, 'endpoints'>) {
-  const client = connect({ endpoints: [...endpoints] });
-  t.after(() => client.close());
-  return client;
-}
-
-async function act({ lab }: BorrowedCluster, name: string, post: object = {}): Promise<unknown> {
-  const { status, body } = await requestLab(lab, `/lab/${name}`, { post });
-  assert.equal(status, 200, JSON.stringify(body));
-  return body;
-}
-
-function callPool(url: string, method: string, path: string): Promise<Response> {
-  const { origin, password } = new URL(url);
-  return fetch(origin + path, { method, headers: { authorization: `Bearer ${password}` } });
-}
-
-const readState = async ({ lab }: BorrowedCluster) => (await requestLab(lab, '/lab/state')).body as ClusterState;
 
 test('a returned cluster is reused with its initial data, and without the faults of the previous test', async t => {
   const options = { ...NO_ELECTIONS, initialKeys: { mode: 'test' } };
