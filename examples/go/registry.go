@@ -13,7 +13,7 @@ import (
 )
 
 // TTL is the time after which the name of a silent service is free.
-const TTL = 60 * time.Second
+const TTL = 10 * time.Second
 
 // ErrTaken means that another service has the name.
 var ErrTaken = errors.New("the name is taken")

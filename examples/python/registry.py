@@ -10,7 +10,7 @@ from etcd3gw.exceptions import Etcd3Exception
 from etcd3gw.lease import Lease
 from requests import RequestException
 
-TTL_SECONDS = 60
+TTL_SECONDS = 10
 
 T = TypeVar("T")
 

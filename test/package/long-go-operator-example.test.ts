@@ -49,4 +49,11 @@ test("the Go operator example passes the guide's commands, go vet, and with the 
   await t.test('with the fixture', async () =>
     assert.match(await project.run('go test -count=1 ./parallel'), /^ok\s/m),
   );
+  await t.test('on etcd, the test with the fixture is skipped', async t => {
+    project.env.KVORUM_ETCD = requirePeer(t, 'etcd');
+    if (project.env.KVORUM_ETCD === undefined) return;
+    const output = await project.run('go test -v ./parallel');
+    assert.deepEqual(output.match(/(?<=^--- )\w+/gm), ['SKIP']);
+    assert.match(output, /KVORUM_UNSUPPORTED_ON_ETCD: Kubernetes /);
+  });
 });

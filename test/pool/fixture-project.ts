@@ -37,6 +37,7 @@ export class FixtureProject {
       npm_config_prefer_offline: 'true',
       npm_config_audit: 'false',
       KVORUM_BIN: undefined,
+      KVORUM_ETCD: undefined,
       TMPDIR: this.#temporary,
     };
   }

@@ -1,17 +1,20 @@
 /**
  * Runs the examples, the tests of docs/languages.md and those of suites/ with the packed package. Each language finds
- * kvorum in another way, and has failing tests, whose output must include their requests.
+ * kvorum in another way, and has failing tests, whose output must include their requests. Each project then runs on
+ * a real etcd.
  */
 import assert from 'node:assert/strict';
 import { utimesSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { temporaryDirectory } from '../support/directory.js';
 import { installPackage, packPackage } from '../support/installed-package.js';
 import { requirePeer, requirePython } from '../support/peers.js';
 import { FixtureProject, findBlock } from './fixture-project.js';
 
 const NO_SUCCESSOR = /no other member can become the leader/;
+const USING_ETCD = /^kvorum: using etcd 3\.7\.\S+ at /m;
+const SKIP_REASON = /KVORUM_UNSUPPORTED_ON_ETCD: a partition /;
 
 /** Asserts that `output` has exactly one report with a put of each key. */
 function assertReported(output: string, ...keys: readonly string[]): void {
@@ -26,6 +29,18 @@ function assertUnfired(output: string, ...keys: readonly string[]): void {
   const reported = [...output.matchAll(/has never fired: \{[^}]*key: '([\w-]+)'/g)].map(([, key]) => key);
   assert.deepEqual([...new Set(reported)].sort(), keys.toSorted(), output);
 }
+
+/** Runs `check` as a subtest, with the path of etcd in KVORUM_ETCD. */
+async function testOnEtcd(t: TestContext, { env }: FixtureProject, title: string, check: () => Promise<void>) {
+  await t.test(title, async t => {
+    env.KVORUM_ETCD = requirePeer(t, 'etcd');
+    if (env.KVORUM_ETCD !== undefined) await check();
+  });
+  env.KVORUM_ETCD = undefined;
+}
+
+/** Returns the sorted results of `go test -v`, such as `SKIP: TestName`. */
+const listGoResults = (output: string): string[] => output.match(/(?<=--- )(PASS|FAIL|SKIP): \S+/g)?.sort() ?? [];
 
 test("go test passes with kvorum in the project's node_modules, and every failure has its report", async t => {
   if (requirePeer(t, 'go') === undefined) return;
@@ -67,6 +82,49 @@ test("go test passes with kvorum in the project's node_modules, and every failur
     assertReported(failed, name);
     if (name === 'TestKillsTheOnlyMember') assert.match(failed, /failures_test.go:27: .*no other member can become/);
   }
+
+  await testOnEtcd(t, project, 'on etcd, go test passes the example or skips its tests', async () => {
+    const output = await project.run('go test -v -parallel 4 .');
+    // One of the passed tests has three subtests.
+    const results = listGoResults(output).map(result => result.slice(0, 4));
+    assert.deepEqual(results, [...Array(6).fill('PASS'), ...Array(3).fill('SKIP')], output);
+    assert.match(output, USING_ETCD);
+    assert.match(output, /registry_test.go:\d+: KVORUM_UNSUPPORTED_ON_ETCD: a partition /);
+  });
+  await testOnEtcd(t, project, 'on etcd, a Go test that skips fails no other, and an ignored error fails', async () => {
+    await project.run('go test -c ./skips');
+    assert.deepEqual(listGoResults(await project.run('./skips.test -test.v -test.skip Ignores')), [
+      'PASS: TestOwn',
+      'PASS: TestSharedPasses',
+      'SKIP: TestKubernetes',
+      'SKIP: TestOwn/skips',
+      'SKIP: TestSharedRecovers',
+      'SKIP: TestSharedSkips',
+    ]);
+    const ignored = await project.run('./skips.test -test.run "Ignores|SharedSkips"', { fails: true });
+    assert.deepEqual(listGoResults(ignored), ['FAIL: TestOwnIgnores']);
+    assert.match(ignored, /^panic: kvorum: the lab's action inject /m);
+    const inMain = await project.run('SKIP_IN_MAIN=1 ./skips.test', { fails: true });
+    assert.match(inMain, /^kvorum: using etcd .*\nKVORUM_UNSUPPORTED_ON_ETCD: .*\n$/);
+  });
+  await testOnEtcd(t, project, 'go test repeats its tests on another server, and on a replaced etcd', async () => {
+    const etcd = join(temporaryDirectory(t), 'etcd');
+    const writeEtcd = (script: string): void => {
+      writeFileSync(etcd, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+      utimesSync(etcd, 1e9, 1e9);
+    };
+    const run = (path: string, fails = false) =>
+      project.run(`KVORUM_ETCD='${path}' go test -v ./server/...`, { fails });
+    writeEtcd(`exec '${project.env.KVORUM_ETCD}' "$@"`);
+    for (const path of ['', etcd, '']) {
+      assert.deepEqual((await run(path)).match(/(?<=ran on )\w+/g), Array(2).fill(path === '' ? 'kvorum' : 'etcd'));
+    }
+    assert.match(await project.run(`KVORUM_ETCD='${etcd}' go test -v ./server`), /\(cached\)/);
+    writeEtcd('true');
+    const replaced = await run(etcd, true);
+    assert.equal(replaced.match(/ is not etcd/g)?.length, 2, replaced);
+    assert.doesNotMatch(replaced, /panic|SKIP/);
+  });
   await project.waitForCleanup();
 });
 
@@ -83,6 +141,11 @@ test('pytest passes with kvorum installed globally, and the fixture has strict t
   await project.run('mypy --strict .');
   await project.write('test_first.py', findBlock('python', 'def test_'));
   assert.match(await project.run('pytest -n 2 -W error'), /\b9 passed/);
+  await testOnEtcd(t, project, 'on etcd, pytest passes the example or skips its tests', async () => {
+    const output = await project.run('pytest -n 2 -W error -rs test_registry.py');
+    for (const expected of [/= 5 passed, 3 skipped in /, /kvorum: using etcd 3\.7/, SKIP_REASON])
+      assert.match(output, expected);
+  });
 
   // As in a project that has its own conftest.py files, in a package and below it.
   await project.run('mv conftest.py kvorumtest.py');
@@ -109,6 +172,20 @@ test('pytest passes with kvorum installed globally, and the fixture has strict t
   assertReported(failed, 'call', 'teardown', 'suite', 'suite');
   for (const expected of [NO_SUCCESSOR, /unknown member m9/, /did you mean members/]) assert.match(failed, expected);
   assertReported(await project.run('pytest tests/integration/test_failures.py -k killed', { fails: true }), 'killed');
+  await testOnEtcd(
+    t,
+    project,
+    'on etcd, a pytest test that skips fails no other, and a caught skip fails',
+    async () => {
+      const output = await project.run('pytest -W error tests/integration/test_skips.py', { fails: true });
+      assert.deepEqual(output.match(/(?<=^FAILED .*::test_)\w+/gm), [
+        'own_catches',
+        'shared_catches',
+        'shared_ignores',
+      ]);
+      assert.match(output, /= 3 failed, 1 passed, 5 skipped in /);
+    },
+  );
   await project.waitForCleanup();
 });
 
@@ -139,5 +216,13 @@ test('mvn test passes with kvorum in KVORUM_BIN, and the fixture passes Checksty
   const failed = await project.run(`mvn -B test '-Dtest=Failures*' ${threads}`, { fails: true });
   assertReported(failed, 'lab', 'kill', 'interrupted', 'static');
   for (const expected of [NO_SUCCESSOR, /unknown member m9/, /parallel tests share/]) assert.match(failed, expected);
+  await testOnEtcd(t, project, 'on etcd, mvn test passes the example or skips, and a caught skip fails', async () => {
+    const output = await project.run(`mvn -B test '-Dtest=RegistryTest,Skips*' ${threads}`, { fails: true });
+    assert.deepEqual(output.match(/(?<=\.)\w+(?= -- .* <<< )/g)?.sort(), ['catches', 'catchesInSuite'], output);
+    // The example has five tests that pass, and three that skip.
+    assert.match(output, /Tests run: 15, Failures: 2, Errors: 0, Skipped: 7$/m);
+    assert.match(output, USING_ETCD);
+    assert.match(await project.run('cat target/surefire-reports/*RegistryTest.xml'), SKIP_REASON);
+  });
   await project.waitForCleanup();
 });

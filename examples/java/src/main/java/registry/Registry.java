@@ -24,7 +24,7 @@ import java.util.function.Supplier;
 /** A service registry on etcd. A name has one owner, and is free again when its lease expires. */
 public final class Registry implements AutoCloseable {
   /** The time after which the name of a silent service is free. */
-  public static final Duration TTL = Duration.ofSeconds(60);
+  public static final Duration TTL = Duration.ofSeconds(10);
 
   private final Client client;
   private final Duration timeout;
