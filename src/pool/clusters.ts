@@ -133,7 +133,7 @@ export class Clusters<Cluster extends ReusableCluster> {
     const count = this.#busy.size + this.#idle.length + this.#closing;
     const starting = [...this.#busy].filter(({ cluster }) => cluster === undefined).length;
     // The figure of free memory can be too low, so it may delay a caller, but must not fail one.
-    const fits = () => this.#resources.hasFiles(starting) && (isLate || this.#resources.hasMemory(starting));
+    const fits = () => this.#resources.hasFiles(starting) && (isLate || this.#resources.hasMemory(starting, count));
     const hasRoom = clustersMax === undefined ? count === 0 || fits() : count < clustersMax;
     return hasRoom ? { key: '', cluster: undefined, lentAtMs: undefined, startMs: 0 } : this.#idle.shift();
   }

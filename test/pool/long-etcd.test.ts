@@ -5,8 +5,9 @@ import { join, resolve } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { readProcFile } from '../../src/runtime/proc.js';
 import { requestLab } from '../lab/lab-request.js';
+import { KVORUM, startCommand } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
-import { requirePeer } from '../support/peers.js';
+import { requireMounts, requirePeer } from '../support/peers.js';
 import { eventually } from '../support/wait.js';
 import { act, borrow, callPool, connectTo, readState, startPool } from './pool-client.js';
 
@@ -104,6 +105,18 @@ test('on etcd, only the option kubernetes skips a test; any other cause of a fai
   ] as const) {
     await assert.rejects(borrow((await startEtcdPool(t, etcd))?.url ?? '', ONE_MEMBER), expected);
   }
+});
+
+test('a pool on etcd lets a caller wait instead of filling the temporary directory', async t => {
+  const KVORUM_ETCD = requirePeer(t, 'etcd');
+  if (KVORUM_ETCD === undefined || !requireMounts(t)) return;
+  const env = { KVORUM_ETCD, TMPDIR: temporaryDirectory(t) };
+  const script = 'mount -t tmpfs -o size=400m none "$TMPDIR" && exec "$@" pool';
+  const command = startCommand(t, 'unshare', ['-m', 'sh', '-c', script, 'sh', process.execPath, KVORUM], { env });
+  const url = await command.waitForLine('http://', 'stdout');
+  // With other options, the second caller would get a cluster at once.
+  const useCluster = async (name: string) => (await borrow(url, { initialKeys: { name } })).release();
+  await Promise.all(['a', 'b'].map(useCluster));
 });
 
 for (const end of ['the end of its input', 'SIGKILL']) {

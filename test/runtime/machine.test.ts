@@ -65,7 +65,7 @@ for (const [name, machine, available, fits] of [
   ['an empty container on a full machine', { constrained: 4_000, available: 3_900, free: 200 }, 200, false],
 ] as const) {
   test(`${name} has ${available} MiB available, and a pool ${fits ? 'grows' : 'waits'}`, t => {
-    const found = runOn(t, machine, () => [readMemory().availableBytes / MIB, MACHINE_RESOURCES.hasMemory(0)]);
+    const found = runOn(t, machine, () => [readMemory().availableBytes / MIB, MACHINE_RESOURCES.hasMemory(0, 1)]);
     assert.deepEqual(found, [available, fits]);
   });
 }
