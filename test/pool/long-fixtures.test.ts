@@ -222,7 +222,7 @@ test('mvn test passes with kvorum in KVORUM_BIN, and the fixture passes Checksty
     // The example has five tests that pass, and three that skip.
     assert.match(output, /Tests run: 15, Failures: 2, Errors: 0, Skipped: 7$/m);
     assert.match(output, USING_ETCD);
-    assert.match(await project.run('cat target/surefire-reports/*RegistryTest.xml'), SKIP_REASON);
+    assert.match(output, SKIP_REASON);
   });
   await project.waitForCleanup();
 });
