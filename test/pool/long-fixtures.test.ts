@@ -116,7 +116,7 @@ test("go test passes with kvorum in the project's node_modules, and every failur
     const run = (path: string, fails = false) =>
       project.run(`KVORUM_ETCD='${path}' go test -v ./server/...`, { fails });
     writeEtcd(`exec '${project.env.KVORUM_ETCD}' "$@"`);
-    for (const path of ['', etcd, '']) {
+    for (const path of [etcd, '', etcd]) {
       assert.deepEqual((await run(path)).match(/(?<=ran on )\w+/g), Array(2).fill(path === '' ? 'kvorum' : 'etcd'));
     }
     assert.match(await project.run(`KVORUM_ETCD='${etcd}' go test -v ./server`), /\(cached\)/);
