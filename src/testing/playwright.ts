@@ -12,6 +12,7 @@ import {
   type TestType,
 } from '@playwright/test';
 import { withBaseDirectory } from '../runtime/base-directory.js';
+import { isOnEtcd } from './core/on-etcd.js';
 import { checkOptions, HOOK_TIMEOUT_MS } from './core/options.js';
 import { PlaywrightWorker } from './runners/playwright.js';
 import { checkRunnerVersion } from './runners/version.js';
@@ -28,6 +29,7 @@ export type ClusterTest = TestType<
 >;
 
 interface TestFixtures extends ClusterFixtures, KubernetesFixtures {
+  readonly kvorumGuard: undefined;
   readonly kvorumTestMarker: undefined;
   readonly kvorumSession: FixtureGetters;
 }
@@ -56,6 +58,11 @@ export function createTest(options: FixtureOptions = {}): ClusterTest {
         await worker.close();
       },
       { scope: 'worker', timeout: HOOK_TIMEOUT_MS },
+    ],
+    // With 'all-hooks-included', which its own fixtures use, Playwright also sets it up for beforeAll and afterAll hooks.
+    kvorumGuard: [
+      ({ kvorumWorker }, use, info) => kvorumWorker.guard(info, use),
+      { auto: isOnEtcd() && 'all-hooks-included', timeout: HOOK_TIMEOUT_MS },
     ],
     // Playwright sets up an automatic fixture for tests, but not for beforeAll and afterAll hooks.
     kvorumTestMarker: [({ kvorumWorker }, use, info) => kvorumWorker.markTest(info, use), { auto: true }],

@@ -6,6 +6,7 @@ declare module 'vitest' {
   type Use<Value> = (value: Value) => Promise<void>;
   type Context<Extra> = Extra & {
     readonly task: { readonly name: string; readonly result?: { readonly state: string } };
+    skip(note: string): never;
     onTestFailed(hook: () => void): void;
     onTestFinished(hook: () => void): void;
   };
@@ -20,6 +21,7 @@ declare module 'vitest' {
     ): TestAPI<Extra & More>;
   }
   export const test: TestAPI;
+  export const vi: { setConfig(config: object): void };
   export function beforeEach(hook: () => void, timeoutMs: number): void;
 }
 
@@ -38,12 +40,17 @@ declare module '@playwright/test' {
   }
   export interface TestInfo {
     readonly titlePath: readonly string[];
-    readonly status: string | undefined;
-    readonly expectedStatus: string;
+    status: string | undefined;
+    expectedStatus: string;
+    readonly errors: unknown[];
+    readonly annotations: { type: string; description: string }[];
+    readonly timeout: number;
+    setTimeout(ms: number): void;
+    skip(condition: boolean, description: string | undefined): void;
   }
   type Use<Value> = (value: Value) => Promise<void>;
   type Fixture<Args, Value> = (args: Args, use: Use<Value>, info: TestInfo) => Promise<void>;
-  type WithOptions<Fn> = Fn | [Fn, { scope?: 'worker'; auto?: boolean; timeout?: number }];
+  type WithOptions<Fn> = Fn | [Fn, { scope?: 'worker'; auto?: boolean | 'all-hooks-included'; timeout?: number }];
   export interface TestType<TestArgs, WorkerArgs> {
     extend<Test extends object, Worker extends object>(
       fixtures: {

@@ -3,12 +3,12 @@
  *
  * @module kvorum/testing/vitest
  */
-import { test as base, beforeEach, type TestAPI } from 'vitest';
+import { test as base, beforeEach, type TestAPI, vi } from 'vitest';
 import { HOOK_TIMEOUT_MS } from './core/options.js';
 import { TestSession } from './core/session.js';
 import { ClusterSlots } from './core/slots.js';
 import { checkRunnerVersion } from './runners/version.js';
-import { outcomeOf } from './runners/vitest.js';
+import { extendDefaultTimeouts, outcomeOf, skipIfUnsupported } from './runners/vitest.js';
 import type { ClusterFixtures, FixtureOptions, KubernetesFixtures } from './types.js';
 
 export type { ClusterFixtures, FixtureOptions, KubernetesFixtureOptions, KubernetesFixtures } from './types.js';
@@ -34,6 +34,7 @@ interface Fixtures extends ClusterFixtures, KubernetesFixtures {
  */
 export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixtures & KubernetesFixtures> {
   const slots = new ClusterSlots(options);
+  extendDefaultTimeouts(vi);
   return base.extend<Fixtures>({
     kvorumSlots: [
       // vitest may run this once more for each `test.extend()`. Closing the slots twice is harmless.
@@ -45,14 +46,18 @@ export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixture
       { scope: 'worker' },
     ],
     kvorumSession: [
-      async ({ kvorumSlots, onTestFailed, onTestFinished, task }, use) => {
+      async ({ kvorumSlots, onTestFailed, onTestFinished, skip, task }, use) => {
+        const reason = await kvorumSlots.findReasonToSkipAll();
+        if (reason !== undefined) skip(reason);
         const session = await TestSession.begin(kvorumSlots, { initialState: slots.initial, slot: slots.primary });
         let log = '';
         onTestFailed(() => void process.stderr.write(log));
         let error: Error | undefined;
         // A fixture that throws in its teardown would cancel that of others.
         onTestFinished(() => {
-          if (error !== undefined) throw error;
+          // vitest 3 does not tear down the fixtures after an afterEach hook has thrown.
+          if (skipIfUnsupported(task, errors => session.findSkipReason(errors))) session.end();
+          else if (error !== undefined) throw error;
         });
         await use(session);
         if (outcomeOf(task) === 'passed') error = session.checkRules();

@@ -6,6 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { KvorumError } from 'kvorum';
 import type { FixtureGetters } from '../types.js';
 import { createRunningSource } from './lazy-kubernetes.js';
+import { findSkipReason } from './on-etcd.js';
 import { beginSetup, fixturesOf, type SetupSession, TestSession } from './session.js';
 import type { ClusterSlots, StartingPoint } from './slots.js';
 
@@ -66,6 +67,11 @@ export class Fixture {
     };
   }
 
+  /** Resolves with a reason if no test or hook may run. The fixture then needs neither `open` nor `finish`. */
+  findReasonToSkipAll(): Promise<string | undefined> {
+    return this.#slots.findReasonToSkipAll();
+  }
+
   /** Starts or resets the cluster for the beforeAll hooks that follow the fixture's own. */
   async open(): Promise<void> {
     const root = { initialState: this.#slots.initial, slot: this.#slots.primary };
@@ -123,6 +129,16 @@ export class Fixture {
     if (log) process.stderr.write(log);
   }
 
+  /**
+   * Returns why `task` must count as skipped: it, or a beforeAll hook of its suite, has needed a feature that etcd lacks,
+   * and none of `errors` has another cause.
+   */
+  findSkipReason(task: Task, errors: readonly unknown[]): string | undefined {
+    const session = findInAncestors(task, this.#tests) ?? findInAncestors(task, this.#setups) ?? this.#rootSetup;
+    if (session !== undefined) return session.findSkipReason(errors);
+    return findSkipReason((findInAncestors(task, this.#startingPoints) ?? this.#root)?.unsupported ?? [], errors);
+  }
+
   /** Returns the error for `test`, which has passed so far, if one of its rules has not fired. */
   checkRules(test: Task): KvorumError | undefined {
     return this.#tests.get(test)?.checkRules();
@@ -178,7 +194,8 @@ export class Fixture {
   }
 }
 
-function findInAncestors<T>(task: Task | undefined, values: { get(task: Task): T | undefined }): T | undefined {
+/** Returns the value of `task`, or else that of its nearest ancestor. */
+export function findInAncestors<T>(task: Task | undefined, values: { get(task: Task): T | undefined }): T | undefined {
   for (let current: Task | null | undefined = task; current; current = current.parent) {
     const value = values.get(current);
     if (value !== undefined) return value;

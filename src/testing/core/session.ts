@@ -5,6 +5,7 @@ import type { FixtureGetters, LazyKubernetes } from '../types.js';
 import type { InitialState } from './initial-state.js';
 import { endedError, KubernetesSession } from './kubernetes-session.js';
 import { createLazyKubernetes, type KubernetesSource } from './lazy-kubernetes.js';
+import { findSkipReason } from './on-etcd.js';
 import type { RunningCluster, Scope } from './running-cluster.js';
 import type { ClusterSlots, Slot, StartingPoint } from './slots.js';
 
@@ -39,6 +40,8 @@ export class TestSession implements FixtureGetters {
   readonly #kubernetes: KubernetesSession<TestSession>;
   readonly #scope: Scope;
   readonly #from: StartingPoint;
+  /** Set by `end`, after which the cluster records the features of the next test. */
+  #unsupported: readonly string[] | undefined;
 
   private constructor(
     from: StartingPoint,
@@ -89,12 +92,10 @@ export class TestSession implements FixtureGetters {
 
   /**
    * Returns why the test must count as skipped: it has needed a feature that etcd lacks, and has no error with another
-   * cause. Runners keep only the text of an error, so `errors` are messages. To be called before `end`.
+   * cause. `errors` are the test's errors, or their messages.
    */
-  findSkipReason(errors: readonly string[]): string | undefined {
-    if (this.#scope.isClosed) return undefined;
-    const messages = [...(this.#from.unsupported ?? []), ...this.running.listUnsupported()];
-    return errors.every(error => messages.some(message => error.includes(message))) ? messages[0] : undefined;
+  findSkipReason(errors: readonly unknown[]): string | undefined {
+    return findSkipReason(this.#unsupported ?? listUnsupported(this.#from, this.running), errors);
   }
 
   /**
@@ -120,6 +121,7 @@ export class TestSession implements FixtureGetters {
   /** Closes the test's clients and frees its slot. */
   end(): void {
     if (this.#scope.isClosed) return;
+    this.#unsupported = listUnsupported(this.#from, this.running);
     this.#kubernetes.detach()?.end();
     this.running.closeScope(this.#scope);
     this.running.openSuiteScope();
@@ -131,6 +133,8 @@ export class TestSession implements FixtureGetters {
 export interface SetupSession {
   readonly running: RunningCluster;
   readonly fixtures: FixtureGetters;
+  /** Like {@link TestSession.findSkipReason}, for the suite's tests. To be called before `end`. */
+  findSkipReason(errors: readonly unknown[]): string | undefined;
   /** Frees the slot, and resolves with the starting point of the suite's tests. */
   end(): Promise<StartingPoint>;
 }
@@ -157,7 +161,7 @@ export async function beginSetup(slots: ClusterSlots, from: StartingPoint): Prom
   const end = async (): Promise<StartingPoint> => {
     const clusters = [running, kubernetes.session?.running];
     const unfiredRules = joinLines(from.unfiredRules, ...clusters.map(each => each?.takeUnfiredSetupRules()));
-    const unsupported = [...(from.unsupported ?? []), ...running.takeUnsupported()];
+    const unsupported = listUnsupported(from, running);
     const [own, ofKubernetes = from.kubernetes] = await Promise.all([endCluster(), kubernetes.detach()?.end()]);
     return { ...own, kubernetes: ofKubernetes, unfiredRules, unsupported };
   };
@@ -171,11 +175,16 @@ export async function beginSetup(slots: ClusterSlots, from: StartingPoint): Prom
   return {
     running,
     fixtures: fixturesOf(running.cluster, kubernetes),
+    findSkipReason: errors => findSkipReason(listUnsupported(from, running), errors),
     end: () => {
       ended ??= end();
       return ended;
     },
   };
+}
+
+function listUnsupported(from: StartingPoint, running: RunningCluster): string[] {
+  return [...(from.unsupported ?? []), ...running.listUnsupported()];
 }
 
 function joinLines(...texts: readonly (string | undefined)[]): string {

@@ -12,6 +12,7 @@ import { findBaseDirectory, withBaseDirectory } from '../../runtime/base-directo
 import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import type { FixtureOptions, KubernetesFixtureOptions } from '../types.js';
 import { type InitialState, withSnapshotFile } from './initial-state.js';
+import { isOnEtcd } from './on-etcd.js';
 import { checkOptions, portOf, withFreePorts, withSamePorts, withTemporaryData } from './options.js';
 import type { RunningCluster } from './running-cluster.js';
 import { startRunningCluster } from './start.js';
@@ -51,6 +52,7 @@ export class ClusterSlots {
   readonly #slots = [this.primary];
   readonly #options: ClusterOptions;
   readonly #setup: FixtureOptions['setup'];
+  readonly #hasKubernetesOption: boolean;
   readonly #kubernetesOptions: KubernetesFixtureOptions;
   /** Set in the slots whose clusters run Kubernetes. */
   #controlPlane: KubernetesFixtureOptions | undefined;
@@ -58,6 +60,7 @@ export class ClusterSlots {
   /** Settles when `initial` has its snapshot, if it needs one. */
   #firstStart: Promise<RunningCluster> | undefined;
   #predecessor: ClusterSlots | undefined;
+  #skipReason: Promise<string | undefined> | undefined;
 
   /** Starts nothing yet. `predecessor` is closed before the first start, because it may use the same ports. */
   constructor(options: FixtureOptions, predecessor?: ClusterSlots) {
@@ -68,6 +71,7 @@ export class ClusterSlots {
     const base = findBaseDirectory(options);
     this.#options = withBaseDirectory(clusterOptions, base);
     this.startsKubernetes = kubernetes !== false;
+    this.#hasKubernetesOption = kubernetes !== false;
     this.#kubernetesOptions = withBaseDirectory(typeof kubernetes === 'object' ? kubernetes : {}, base);
   }
 
@@ -79,6 +83,24 @@ export class ClusterSlots {
       this.#kubernetesSlots.#controlPlane = this.#kubernetesOptions;
     }
     return this.#kubernetesSlots;
+  }
+
+  /**
+   * Resolves with a reason if the options ask for Kubernetes on etcd. No test or hook may then run, because it could use
+   * a real kubeconfig. A cluster is started and closed first, so that an invalid etcd or option still fails the run.
+   */
+  async findReasonToSkipAll(): Promise<string | undefined> {
+    if (!this.#hasKubernetesOption || !isOnEtcd()) return undefined;
+    this.#skipReason ??= this.prepare(this.primary, this.initial).then(async running => {
+      await this.close();
+      try {
+        running.checkKubernetes();
+      } catch (error) {
+        return (error as Error).message;
+      }
+      return undefined;
+    });
+    return await this.#skipReason;
   }
 
   /** Marks a slot as busy and returns it: `preferred` if it is idle. Without `preferred`, never the primary slot. */

@@ -4,6 +4,7 @@
  */
 import { KvorumError } from 'kvorum';
 import { bindToTask, type Fixture, type Outcome, runAs } from '../core/fixture.js';
+import { extendTimeout, isOnEtcd, printSkip } from '../core/on-etcd.js';
 import { HOOK_TIMEOUT_MS } from '../core/options.js';
 import { callToCompletion, type UserFunction } from './user-functions.js';
 
@@ -11,7 +12,7 @@ interface JestHook {
   readonly type: 'beforeAll' | 'beforeEach' | 'afterEach' | 'afterAll';
   fn: UserFunction;
   readonly parent: DescribeBlock;
-  readonly timeout: number | undefined;
+  timeout: number | undefined;
   readonly asyncError: Error;
   readonly seenDone: boolean;
 }
@@ -20,15 +21,21 @@ interface JestTest {
   readonly type: 'test';
   fn: UserFunction;
   readonly parent: DescribeBlock;
-  readonly mode: string | undefined;
+  readonly name: string;
+  mode: string | undefined;
+  timeout: number | undefined;
   readonly concurrent: boolean;
-  readonly failing?: boolean;
-  readonly errors: readonly unknown[];
+  failing?: boolean;
+  /** Errors, or pairs of an error and the place of its test or hook. */
+  errors: readonly unknown[];
+  /** Also the error of a `failing` test that has passed. */
+  readonly asyncError: Error;
 }
 
 interface DescribeBlock {
   readonly type: 'describeBlock';
   readonly parent?: DescribeBlock;
+  mode: string | undefined;
   readonly children: readonly (DescribeBlock | JestTest)[];
   readonly hooks: JestHook[];
 }
@@ -37,6 +44,7 @@ interface CircusState {
   readonly currentDescribeBlock: DescribeBlock;
   readonly currentlyRunningTest: JestTest;
   readonly maxConcurrency: number;
+  readonly testTimeout: number;
 }
 
 /** Registers the fixture's hooks in the test file whose globals are `global`. Returns false without jest-circus. */
@@ -48,7 +56,8 @@ export function registerJest(global: object, fixture: Fixture, close: () => Prom
   const isJest29 = !(Symbol.for('EVENT_HANDLERS') in global);
   const afterEach = createHook(block, 'afterEach', () => {
     const test = state.currentlyRunningTest;
-    fixture.finishTest(test, outcomeOf(test));
+    if (skipIfUnsupported(test, fixture)) cancelAssertionCount(global);
+    else fixture.finishTest(test, outcomeOf(test));
   });
   const afterAll = createHook(block, 'afterAll', close);
   const beforeEach = createHook(block, 'beforeEach', async () => {
@@ -56,6 +65,8 @@ export function registerJest(global: object, fixture: Fixture, close: () => Prom
   });
   let isInstrumented = false;
   const beforeAll = createHook(block, 'beforeAll', async () => {
+    const reason = await fixture.findReasonToSkipAll();
+    if (reason !== undefined) return skipAll(block, reason);
     const concurrentTests = findTests(block).filter(({ concurrent, mode }) => concurrent && mode !== 'skip');
     if (isJest29 && block.parent !== undefined && concurrentTests.length > 0) {
       throw new KvorumError(
@@ -81,6 +92,38 @@ function outcomeOf({ errors, failing }: JestTest): Outcome {
   return failing === true ? 'skipped' : 'passed';
 }
 
+/** Skips and ends `test` if it has needed a feature that etcd lacks. `thrown` are errors that jest has not seen. */
+function skipIfUnsupported(test: JestTest, fixture: Fixture, thrown: readonly unknown[] = []): boolean {
+  const recorded = test.errors.map(each => (Array.isArray(each) ? each[0] : each));
+  const errors = test.failing === true ? recorded.filter(error => error !== test.asyncError) : [...recorded, ...thrown];
+  const reason = fixture.findSkipReason(test, errors);
+  if (reason === undefined) return false;
+  test.errors = [];
+  test.failing = false;
+  // jest sets the status after the last hook. It may add errors until then, such as those of snapshots.
+  Object.defineProperty(test, 'status', { get: () => (test.errors.length === 0 ? 'skip' : 'done'), set() {} });
+  printSkip(test.name, reason);
+  fixture.endTest(test);
+  return true;
+}
+
+/** Cancels `expect.assertions()` and `expect.hasAssertions()`, which a test that has ended early cannot satisfy. */
+function cancelAssertionCount(global: object): void {
+  const state = Reflect.get(global, Symbol.for('$$jest-matchers-object'))?.state;
+  Object.assign(state ?? {}, { expectedAssertionsNumber: null, isExpectingAssertions: false });
+}
+
+/** Keeps all tests and remaining hooks of `block` from running. */
+function skipAll(block: DescribeBlock, reason: string): void {
+  for (const hook of block.hooks) hook.fn = () => {};
+  for (const child of block.children) {
+    if (child.mode === 'skip' || child.mode === 'todo') continue;
+    child.mode = 'skip';
+    if (child.type === 'test') printSkip(child.name, reason);
+    else skipAll(child, reason);
+  }
+}
+
 function createHook(parent: DescribeBlock, type: JestHook['type'], fn: () => unknown): JestHook {
   return { type, fn, parent, timeout: HOOK_TIMEOUT_MS, asyncError: new Error(), seenDone: false };
 }
@@ -102,6 +145,9 @@ function instrument(block: DescribeBlock, isNested: boolean, state: CircusState,
     const isOfSuite = hook.type === 'beforeAll' || hook.type === 'afterAll';
     hook.fn = bindToTask(hook.fn, () => (isOfSuite ? block : state.currentlyRunningTest));
   }
+  for (const each of isOnEtcd() ? [...block.hooks, ...block.children] : []) {
+    if (each.type !== 'describeBlock') each.timeout = extendTimeout(each.timeout || state.testTimeout);
+  }
   if (isNested && block.hooks.some(({ type }) => type === 'beforeAll')) {
     block.hooks.unshift(createHook(block, 'beforeAll', () => fixture.beginSetup(block)));
     block.hooks.push(createHook(block, 'beforeAll', () => fixture.endSetup(block)));
@@ -119,9 +165,10 @@ function wrapConcurrent(test: JestTest, fixture: Fixture): UserFunction {
     try {
       await runAs(test, () => callToCompletion(fn, this, []));
     } catch (error) {
+      if (skipIfUnsupported(test, fixture, [error])) return;
       fixture.endTest(test, true);
       throw error;
     }
-    fixture.finishTest(test, outcomeOf(test));
+    if (!skipIfUnsupported(test, fixture)) fixture.finishTest(test, outcomeOf(test));
   };
 }

@@ -1,12 +1,18 @@
 /** The adapter for mocha, which runs one test at a time. It adds hooks to the suites below the fixture's. */
 import { bindToTask, type Fixture } from '../core/fixture.js';
+import { extendTimeout, isOnEtcd, printSkip } from '../core/on-etcd.js';
 import { HOOK_TIMEOUT_MS } from '../core/options.js';
 import { moveToEnd } from './user-functions.js';
 
 interface Runnable {
   fn?: object | undefined;
   readonly parent: Suite;
+  readonly title: string;
   readonly state?: string;
+  /** Set by `this.skip()`. In a hook, it skips the hook's tests. */
+  pending: boolean;
+  run(done: (error?: unknown) => void): void;
+  timeout(...ms: unknown[]): number;
 }
 
 interface Suite {
@@ -19,6 +25,7 @@ interface Suite {
   readonly _afterAll: Runnable[];
   beforeAll(hook: Hook): void;
   afterAll(hook: Hook): void;
+  eachTest(visit: (test: Runnable) => void): void;
 }
 
 interface Context {
@@ -41,10 +48,29 @@ export function registerMocha(fixture: Fixture, close: () => Promise<void>): boo
     if (test !== undefined) fixture.endTest(test, test.state === 'failed');
     test = undefined;
   };
+  const explainTest = (errors: readonly unknown[]): string | undefined => {
+    const reason = test && fixture.findSkipReason(test, errors);
+    if (test !== undefined && reason !== undefined) printSkip(test.title, reason);
+    return reason;
+  };
   const instrument = (suite: Suite, isNested: boolean): void => {
     // Mocha calls the next function from a `done` callback, so every function gets its context explicitly.
     for (const runnable of [...suite.tests, ...suite._beforeEach, ...suite._afterEach]) bind(runnable, () => test);
     for (const runnable of [...suite._beforeAll, ...suite._afterAll]) bind(runnable, () => suite);
+    if (isOnEtcd()) {
+      const hooks = [...suite._beforeAll, ...suite._beforeEach, ...suite._afterEach, ...suite._afterAll];
+      for (const hook of hooks) extendTimeouts(hook);
+      // Mocha reports a test before its afterEach hooks, so those cannot skip it.
+      for (const hook of suite._beforeEach)
+        skipIfUnsupported(hook, errors => (errors.length === 0 ? undefined : explainTest(errors)));
+      for (const hook of suite._beforeAll) {
+        skipIfUnsupported(hook, errors => {
+          const reason = errors.length === 0 ? undefined : fixture.findSkipReason(suite, errors);
+          if (reason !== undefined) printSkips(suite, reason);
+          return reason;
+        });
+      }
+    }
     if (isNested && suite._beforeAll.length > 0) {
       suite.beforeAll(withTimeout(() => fixture.beginSetup(suite)));
       suite._beforeAll.unshift(suite._beforeAll.pop() as Runnable);
@@ -64,7 +90,15 @@ export function registerMocha(fixture: Fixture, close: () => Promise<void>): boo
   });
   const afterHook = withTimeout(close);
   before(
-    withTimeout(async ({ test: { parent: suite } }) => {
+    withTimeout(async ({ test: hook }) => {
+      const { parent: suite } = hook;
+      const reason = await fixture.findReasonToSkipAll();
+      if (reason !== undefined) {
+        printSkips(suite, reason);
+        suite._afterAll.length = 0;
+        hook.pending = true;
+        return;
+      }
       moveToEnd(suite._afterEach, findHook(suite._afterEach, afterEachHook));
       moveToEnd(suite._afterAll, findHook(suite._afterAll, afterHook));
       instrument(suite, false);
@@ -76,12 +110,44 @@ export function registerMocha(fixture: Fixture, close: () => Promise<void>): boo
       // Mocha skips the fixture's afterEach hook when an earlier one fails.
       endTest();
       test = currentTest;
+      if (isOnEtcd()) {
+        extendTimeouts(test);
+        skipIfUnsupported(test, explainTest);
+      }
       await fixture.beginTest(test);
     }),
   );
   afterEach(afterEachHook);
   after(afterHook);
   return true;
+}
+
+/** Makes `runnable` end as if it had called `this.skip()` when `explain` finds a reason for its errors. */
+function skipIfUnsupported(runnable: Runnable, explain: (errors: readonly unknown[]) => string | undefined): void {
+  const run = runnable.run.bind(runnable);
+  runnable.run = done =>
+    run(error => {
+      if (runnable.pending || explain(error ? [error] : []) === undefined) return done(error);
+      runnable.pending = true;
+      done();
+    });
+}
+
+function printSkips(suite: Suite, reason: string): void {
+  suite.eachTest(({ title, pending }) => pending || printSkip(title, reason));
+}
+
+/** Extends the timeout of `runnable`, and any that it sets with `this.timeout(ms)`. */
+function extendTimeouts(runnable: Runnable): void {
+  if (Object.hasOwn(runnable, 'timeout')) return;
+  const timeout = runnable.timeout.bind(runnable);
+  runnable.timeout = (...ms) => {
+    if (ms.length === 0) return timeout();
+    // Mocha parses values such as '5s'.
+    timeout(...ms);
+    return timeout(extendTimeout(timeout()));
+  };
+  runnable.timeout(timeout());
 }
 
 const originals = new WeakMap<Runnable, object>();

@@ -3,24 +3,33 @@
  *
  * node:test has no API that returns the running test or its suite, or that runs before the hooks of a nested suite.
  * The adapter therefore wraps three methods of the runner's `Test` class. If a release of Node lacks them, the generic
- * adapter is used, which rejects concurrent tests.
+ * adapter is used, which rejects concurrent tests. On etcd it also wraps `runHook`, to skip tests.
  */
 import { type AsyncResource, createHook } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 import type { TestContext } from 'node:test';
-import { type Fixture, runAs } from '../core/fixture.js';
+import { type Fixture, findInAncestors, runAs } from '../core/fixture.js';
+import { extendTimeout, isOnEtcd } from '../core/on-etcd.js';
 import { HOOK_TIMEOUT_MS } from '../core/options.js';
 import type { Register } from '../types.js';
 import { registerHooks } from './hooks.js';
 import { callToCompletion, moveToEnd, type UserFunction } from './user-functions.js';
 
+type HookName = 'before' | 'beforeEach' | 'afterEach' | 'after';
+
 /** A test, a suite, or the root of a file. */
 interface NodeTest extends AsyncResource {
   readonly parent: NodeTest | null;
   readonly signal: AbortSignal;
-  readonly error: unknown;
+  error: unknown;
+  readonly passed: boolean;
   readonly skipped: boolean;
-  readonly hooks: { readonly after: unknown[] };
+  readonly expectFailure?: unknown;
+  timeout: number | null;
+  readonly subtests: readonly NodeTest[];
+  readonly hooks: Record<HookName, NodeTest[]>;
+  skip(reason: string): void;
+  runHook(name: HookName, args: { readonly ctx: object }): Promise<void>;
   getRunArgs(): { readonly ctx: object };
   createHook(name: string, fn: UserFunction, options: unknown): unknown;
 }
@@ -35,6 +44,12 @@ interface Registration {
 
 const registrations = new WeakMap<NodeTest, Registration[]>();
 const testsByContext = new WeakMap<object, NodeTest>();
+/** The errors of a test's hooks. The runner keeps only the first error of a test. */
+const hookErrors = new WeakMap<NodeTest, unknown[]>();
+/** The reasons of the suites whose tests must not run on etcd. */
+const skippedSuites = new WeakMap<NodeTest, string>();
+/** The suites whose own `after` hooks must not run either. */
+const unopenedSuites = new WeakSet<NodeTest>();
 /** The suite that the latest hook was added to. */
 let latestOwner: NodeTest | undefined;
 let isInstrumented: boolean | undefined;
@@ -52,16 +67,26 @@ export function registerNodeTest(fixture: Fixture, close: () => Promise<void>): 
     return registerHooks(hooks, fixture, close);
   }
   let opened: Promise<void> | undefined;
+  const open = async (): Promise<void> => {
+    const reason = await fixture.findReasonToSkipAll();
+    if (reason === undefined) return await fixture.open();
+    skippedSuites.set(owner, reason);
+    unopenedSuites.add(owner);
+  };
   runner.before(() => {
-    opened = fixture.open();
+    opened = open();
     return opened;
   }, options);
   runner.beforeEach(async context => {
     const test = testsByContext.get(context) as NodeTest;
-    if (fixture.isInTest(test)) return;
-    await fixture.beginTest(test);
+    const isSubtest = fixture.isInTest(test);
+    if (!isSubtest) await fixture.beginTest(test);
+    if (isOnEtcd() && test.timeout !== null) test.timeout = extendTimeout(test.timeout);
     // The signal is aborted after the test's last hook, or when the test times out.
-    const end = (): void => fixture.endTest(test, test.error !== null);
+    const end = (): void => {
+      if (isOnEtcd()) skipIfUnsupported(test, fixture);
+      if (!isSubtest) fixture.endTest(test, test.error !== null);
+    };
     if (test.signal.aborted) end();
     else test.signal.addEventListener('abort', end, { once: true });
   }, options);
@@ -111,7 +136,40 @@ function instrument(addHook: () => void): boolean {
     for (const { afterHook } of registrations.get(this) ?? []) moveToEnd(this.hooks.after, afterHook);
     return hook;
   };
+  if (isOnEtcd()) prototype.runHook = wrapRunHook(prototype.runHook);
   return true;
+}
+
+/** Marks a finished test as skipped if it has needed a feature that etcd lacks. */
+function skipIfUnsupported(test: NodeTest, fixture: Fixture): void {
+  const own = test.expectFailure ? [] : [test.error, ...(hookErrors.get(test) ?? [])].filter(error => error !== null);
+  const ofSubtests = test.subtests.filter(({ passed }) => !passed).map(({ error }) => error);
+  const reason = fixture.findSkipReason(test, [...own, ...ofSubtests]);
+  if (reason === undefined) return;
+  // After an uncaught error, the runner would fail the test again, as aborted.
+  Object.assign(test, { error: null, passed: true, fail() {} });
+  test.skip(reason);
+}
+
+/** Returns a `runHook` that skips the tests and hooks of skipped suites, and records the errors of hooks. */
+function wrapRunHook(runHook: NodeTest['runHook']): NodeTest['runHook'] {
+  return async function (this: NodeTest, name, args) {
+    const test = testsByContext.get(args.ctx) ?? this;
+    const reason = findInAncestors(test.parent ?? undefined, skippedSuites);
+    if (reason !== undefined && name === 'beforeEach') {
+      Object.assign(test, { fn() {}, plan: null });
+      test.skip(reason);
+    }
+    if (reason !== undefined || (name === 'after' && unopenedSuites.has(this))) return;
+    try {
+      await runHook.call(this, name, args);
+    } catch (error) {
+      hookErrors.set(test, [...(hookErrors.get(test) ?? []), error]);
+      // The runner would throw the same error for all later tests.
+      if (name === 'beforeEach' || name === 'afterEach') for (const hook of this.hooks[name]) hook.error = null;
+      throw error;
+    }
+  };
 }
 
 /** Makes a `before` hook of `suite` run as a setup of each fixture that was registered for the suite earlier. */
@@ -124,9 +182,14 @@ function wrapSetup(suite: NodeTest, hook: UserFunction): UserFunction {
   return async function (this: unknown, context) {
     const fixtures = enclosing.map(({ fixture }) => fixture).filter(fixture => !fixture.isInTest(suite));
     const run = async (): Promise<void> => {
+      if (findInAncestors(suite, skippedSuites) !== undefined) return;
       try {
         await Promise.all(fixtures.map(fixture => fixture.beginSetup(suite)));
         await runAs(suite, () => callToCompletion(hook, this, [context]));
+      } catch (error) {
+        const reason = fixtures.map(fixture => fixture.findSkipReason(suite, [error])).find(Boolean);
+        if (reason === undefined) throw error;
+        skippedSuites.set(suite, reason);
       } finally {
         await Promise.all(fixtures.map(fixture => fixture.endSetup(suite)));
       }

@@ -6,6 +6,7 @@
  * file's first describe block stay visible in the rest of the file.
  */
 import type { TestInfo } from '@playwright/test';
+import { extendTimeout, isOnEtcd } from '../core/on-etcd.js';
 import { beginSetup, TestSession } from '../core/session.js';
 import { ClusterSlots, type StartingPoint } from '../core/slots.js';
 import type { FixtureGetters, FixtureOptions } from '../types.js';
@@ -35,10 +36,18 @@ export class PlaywrightWorker {
     this.#slots.startsKubernetes = false;
   }
 
+  /** Skips the test or hook of `info` if none may run. */
+  async guard(info: TestInfo, use: (value: undefined) => Promise<void>): Promise<void> {
+    const reason = await this.#slots.findReasonToSkipAll();
+    info.skip(reason !== undefined, reason);
+    await use(undefined);
+  }
+
   /** Records that `use` runs a test, and not a beforeAll or afterAll hook. */
   async markTest(info: TestInfo, use: (value: undefined) => Promise<void>): Promise<void> {
     this.#test = info;
     this.#isInTest = true;
+    if (isOnEtcd()) info.setTimeout(extendTimeout(info.timeout));
     await use(undefined);
     this.#isInTest = false;
   }
@@ -50,6 +59,7 @@ export class PlaywrightWorker {
     if (!this.#isInTest && info !== this.#test) return await this.#provideToBeforeAll(info, path, use);
     const session = await TestSession.begin(this.#slots, this.#startingPoint);
     await use(session);
+    if (this.#isInTest) skipIfUnsupported(info, session);
     const hasPassed = this.#isInTest && info.status === 'passed' && info.expectedStatus === 'passed';
     const error = hasPassed ? session.checkRules() : undefined;
     if (error !== undefined || (this.#isInTest && info.status !== info.expectedStatus))
@@ -76,6 +86,17 @@ export class PlaywrightWorker {
     await use(session.fixtures);
     this.#layers.push({ suitePath, hookLocation, startingPoint: await session.end() });
   }
+}
+
+/** Marks a finished test as skipped if it has needed a feature that etcd lacks. */
+function skipIfUnsupported(info: TestInfo, session: TestSession): void {
+  const hasFailedAsExpected = info.status === 'failed' && info.expectedStatus === 'failed';
+  const description = session.findSkipReason(hasFailedAsExpected ? [] : info.errors);
+  if (description === undefined || info.status === 'interrupted') return;
+  info.status = 'skipped';
+  info.expectedStatus = 'skipped';
+  info.errors.length = 0;
+  info.annotations.push({ type: 'skip', description });
 }
 
 /** Returns the length of the common prefix of two paths. */
