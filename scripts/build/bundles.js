@@ -27,6 +27,11 @@ const EXTERNAL_PACKAGES = [
   ...Object.keys(MANIFEST.peerDependencies),
 ];
 
+/** In Node.js 20, the contexts of vitest's vm pools lack these symbols. The compiled `using` has the same fallbacks. */
+const DISPOSE_SYMBOLS = Object.fromEntries(
+  ['Symbol.dispose', 'Symbol.asyncDispose'].map(name => [name, `${name} ?? Symbol.for('${name}')`]),
+);
+
 /**
  * The entries that may run in one thread. They share chunks, so the thread has one copy of each class and of all module
  * state. A key is a path in dist/lib.
@@ -132,7 +137,7 @@ async function bundle({ plugins, transform, output, ...options }) {
     external: [...EXTERNAL_PACKAGES, 'kvorum', 'kvorum/kubernetes', /^\.\/\w+\.bundle\.js$/],
     makeAbsoluteExternalsRelative: false,
     resolve: { alias: { 'node-gyp-build-optional-packages': join(ROOT, 'src/loader/lmdb-addon.ts') } },
-    transform: { target: 'node20.19', ...transform },
+    transform: { target: 'node20.19', define: DISPOSE_SYMBOLS, ...transform },
     plugins: [
       plugins,
       yamlWithoutDebugOutput,
