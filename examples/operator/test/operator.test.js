@@ -1,34 +1,36 @@
 import assert from 'node:assert/strict';
-import { after, afterEach, beforeEach, test } from 'node:test';
+import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { CoreV1Api, CustomObjectsApi, KubeConfig, PatchStrategy, setHeaderOptions } from '@kubernetes/client-node';
-import { startKubernetes } from 'kvorum/kubernetes';
+import { useCluster } from 'kvorum/testing';
 import { startOperator } from '../src/operator.js';
 import { FINALIZER, ignoreNotFound, WEBSITES } from '../src/reconcile.js';
 
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_MS ?? 60_000);
 
-const k8s = await startKubernetes({
-  manifests: [fileURLToPath(new URL('../config/crd', import.meta.url))],
-  cluster: { members: 3 },
-  timeoutMs: TIMEOUT_MS,
+const fixture = useCluster({
+  members: 1,
+  kubernetes: {
+    manifests: [fileURLToPath(new URL('../config/crd', import.meta.url))],
+    cluster: { members: 3 },
+    timeoutMs: TIMEOUT_MS,
+  },
 });
-after(() => k8s.close());
-
-const config = new KubeConfig();
-config.loadFromFile(k8s.kubeconfig);
-const core = config.makeApiClient(CoreV1Api);
-const custom = config.makeApiClient(CustomObjectsApi);
 
 // Every test uses the same names, and none cleans up.
 const BLOG = { namespace: 'sites', name: 'blog' };
+let core;
+let custom;
 let dns;
 let operator;
 let errors;
 
 beforeEach(async () => {
-  await k8s.reset();
+  const config = new KubeConfig();
+  config.loadFromFile(fixture.kubernetes.kubeconfig);
+  core = config.makeApiClient(CoreV1Api);
+  custom = config.makeApiClient(CustomObjectsApi);
   dns = new Map();
   errors = [];
   operator = await startOperator(config, dns, error => errors.push(error));
@@ -78,7 +80,7 @@ test('deleting the namespace runs the finalizer, and finishes', async () => {
 });
 
 test('the operator keeps working when the leader of etcd is killed', async t => {
-  const leader = await k8s.cluster.waitForLeader({ timeoutMs: TIMEOUT_MS });
+  const leader = await fixture.kubernetes.cluster.waitForLeader({ timeoutMs: TIMEOUT_MS });
   await leader.kill();
   t.after(() => leader.start());
 
