@@ -17,6 +17,7 @@ checkRunnerVersion('vitest', '3.2', import.meta.url);
 
 interface Fixtures extends ClusterFixtures, KubernetesFixtures {
   readonly kvorumSlots: ClusterSlots;
+  readonly kvorumGuard: undefined;
   readonly kvorumSession: TestSession;
 }
 
@@ -35,6 +36,10 @@ interface Fixtures extends ClusterFixtures, KubernetesFixtures {
 export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixtures & KubernetesFixtures> {
   const slots = new ClusterSlots(options);
   extendDefaultTimeouts(vi);
+  const skipIfNoneMayRun = async (skip: (note: string) => void): Promise<void> => {
+    const reason = await slots.findReasonToSkipAll();
+    if (reason !== undefined) skip(reason);
+  };
   return base.extend<Fixtures>({
     kvorumSlots: [
       // vitest may run this once more for each `test.extend()`. Closing the slots twice is harmless.
@@ -45,10 +50,11 @@ export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixture
       },
       { scope: 'worker' },
     ],
+    // vitest 4.1 runs a fixture that has thrown only once. This one stops the test, and the next one its afterEach hooks.
+    kvorumGuard: [({ skip }, use) => skipIfNoneMayRun(skip).then(() => use(undefined)), { auto: true }],
     kvorumSession: [
       async ({ kvorumSlots, onTestFailed, onTestFinished, skip, task }, use) => {
-        const reason = await kvorumSlots.findReasonToSkipAll();
-        if (reason !== undefined) skip(reason);
+        await skipIfNoneMayRun(skip);
         const session = await TestSession.begin(kvorumSlots, { initialState: slots.initial, slot: slots.primary });
         let log = '';
         onTestFailed(() => void process.stderr.write(log));

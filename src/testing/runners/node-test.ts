@@ -165,8 +165,9 @@ function wrapRunHook(runHook: NodeTest['runHook']): NodeTest['runHook'] {
       await runHook.call(this, name, args);
     } catch (error) {
       hookErrors.set(test, [...(hookErrors.get(test) ?? []), error]);
-      // The runner would throw the same error for all later tests.
-      if (name === 'beforeEach' || name === 'afterEach') for (const hook of this.hooks[name]) hook.error = null;
+      // The runner would throw the same error for all later tests, also for those that etcd can run.
+      const isUnsupported = Object(error).cause?.code === 'KVORUM_UNSUPPORTED_ON_ETCD';
+      if (isUnsupported && name.endsWith('Each')) for (const hook of this.hooks[name]) hook.error = null;
       throw error;
     }
   };
