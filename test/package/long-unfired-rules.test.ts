@@ -1,9 +1,15 @@
 /** In each runner, a rule that never fires fails its own test, and no other. */
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { projectOf } from './runner-project.js';
+import {
+  NODE_REPORTER,
+  PLAYWRIGHT_REPORTER,
+  type Result,
+  readJestResults,
+  readMochaResults,
+  readReport,
+} from './runner-reports.js';
 
 interface Dialect {
   /** Defines `test`, `describe`, `afterEach` and, with `beforeAll`, that hook. */
@@ -52,9 +58,6 @@ function createSuite({ header, context, etcd, skip, beforeAll, concurrent }: Dia
   return { text: parts.filter(Boolean).join('\n'), outcomes };
 }
 
-/** A test in a runner's report. */
-type Result = readonly [title: string, outcome: string, error: string];
-
 function assertResults(results: readonly Result[], outcomes: Readonly<Record<string, string>>): void {
   assert.deepEqual(Object.fromEntries(results.map(([title, outcome]) => [title, outcome])), outcomes);
   for (const [title, outcome, error] of results) {
@@ -63,17 +66,6 @@ function assertResults(results: readonly Result[], outcomes: Readonly<Record<str
     assert.deepEqual([...keys], title === 'failed' ? [] : [title === 'hooked' ? 'hook' : title], error);
     if (title === 'failed') assert.match(error, /on purpose/);
   }
-}
-
-const readReport = async (directory: string) => JSON.parse(await readFile(join(directory, 'report.json'), 'utf8'));
-
-/** Reads the report of jest or vitest. */
-async function readJestResults(directory: string): Promise<Result[][]> {
-  type File = { name: string; assertionResults: { title: string; status: string; failureMessages: string[] }[] };
-  const files: File[] = (await readReport(directory)).testResults;
-  return files
-    .sort((left, right) => left.name.localeCompare(right.name))
-    .map(file => file.assertionResults.map(each => [each.title, each.status, each.failureMessages.join()]));
 }
 
 const USE_CLUSTER = "import { useCluster } from 'kvorum/testing'; const etcd = useCluster({ members: 1 });";
@@ -94,14 +86,7 @@ test('node:test: an unfired rule fails its test', async t => {
         t.after(() => rule.remove());
         await t.test('subtest', () => {});
       });`,
-    'reporter.js': `export default async function* (events) {
-      const results = [];
-      for await (const { type, data: { name, skip, details } } of events) {
-        if (!/^test:(pass|fail)$/.test(type) || details.type === 'suite') continue;
-        results.push([name, type === 'test:fail' ? 'failed' : skip ? 'skipped' : 'passed', String(details.error?.cause)]);
-      }
-      yield JSON.stringify(results);
-    }`,
+    'reporter.js': NODE_REPORTER,
   });
   if (project === undefined) return;
   const { code } = await project.run(
@@ -171,12 +156,7 @@ test('Playwright: an unfired rule fails its test', async t => {
   });
   const project = await projectOf(t, 'module', ['@playwright/test@1', 'cli.js'], {
     'a.spec.js': text,
-    'reporter.js': `import { writeFileSync } from 'node:fs';
-      const results = [];
-      export default class {
-        onTestEnd({ title }, { status, errors }) { results.push([title, status, errors.map(each => each.message).join()]); }
-        onEnd() { writeFileSync('report.json', JSON.stringify(results)); }
-      }`,
+    'reporter.js': PLAYWRIGHT_REPORTER,
   });
   if (project === undefined) return;
   await project.run('test', '--timeout=120000', '--workers=1', '--reporter=./reporter.js');
@@ -195,8 +175,5 @@ test('mocha: an unfired rule fails its test, and the later tests run', async t =
   if (project === undefined) return;
   const { code } = await project.run('a.js', '--timeout=120000', '--reporter=json', '-O', 'output=report.json');
   assert.equal(code, 4);
-  const { passes, pending, failures } = await readReport(project.directory);
-  const list = (tests: { title: string; err: { message?: string } }[], outcome: string): Result[] =>
-    tests.map(({ title, err }) => [title, outcome, err.message ?? '']);
-  assertResults([...list(passes, 'passed'), ...list(pending, 'skipped'), ...list(failures, 'failed')], outcomes);
+  assertResults(await readMochaResults(project.directory), outcomes);
 });

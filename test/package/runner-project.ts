@@ -13,7 +13,13 @@ import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 /** A test runner: its package specifier, the path of its program there, and the companions that a test uses. */
 type Runner = readonly [name: string, program: string, companions?: readonly string[]];
 
-interface Project {
+interface ProjectOptions {
+  /** The path of the Node.js that runs the project. */
+  readonly node?: string | undefined;
+  readonly variables?: NodeJS.ProcessEnv;
+}
+
+export interface Project {
   readonly directory: string;
   /** The temporary directory of the project's processes. */
   readonly temporary: string;
@@ -27,8 +33,9 @@ export async function projectOf(
   type: 'module' | 'commonjs',
   runner: Runner | undefined,
   files: Readonly<Record<string, string>>,
+  { node: givenNode = process.execPath, variables }: ProjectOptions = {},
 ): Promise<Project | undefined> {
-  const node = runner?.[0] === 'vitest@5' ? requireRecentNode(t) : process.execPath;
+  const node = runner?.[0] === 'vitest@5' ? requireRecentNode(t) : givenNode;
   if (node === undefined) return undefined;
   const path = runner === undefined ? undefined : await requirePackage(t, runner[0], runner[1]);
   if (runner !== undefined && path === undefined) return undefined;
@@ -50,7 +57,7 @@ export async function projectOf(
   const options = {
     cwd: directory,
     // A runner downloads nothing, and each of its processes would load the extra certificates.
-    env: { NO_COLOR: '1', NODE_EXTRA_CA_CERTS: undefined, ...temporaryDirectoryVariables(temporary) },
+    env: { NO_COLOR: '1', NODE_EXTRA_CA_CERTS: undefined, ...temporaryDirectoryVariables(temporary), ...variables },
     timeoutMs: SLOW_STEP_TIMEOUT_MS,
   };
   return {
