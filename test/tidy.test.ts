@@ -383,7 +383,7 @@ test('every source file is reachable from an entry', () => {
         'src/loader/member-entry.ts',
         'src/loader/task-entry.ts',
         'src/runtime/bundle-globals.ts',
-      ].includes(path) || /^(workers|bench)\/|^src\/testing\/(index|vitest|playwright|jest-[a-z]+)\.ts$/.test(path),
+      ].includes(path) || /^(workers|bench)\/|^src\/testing\/(index|vitest|playwright|jest-[a-z]+)\.m?ts$/.test(path),
   );
   const reached = new Set<string>();
   const visit = (path: string): void => {
@@ -560,7 +560,7 @@ function isComment(line: string): boolean {
 
 function readFolder(folder: string): SourceFile[] {
   return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
-    .filter(name => /\.tsx?$/.test(name) && !name.endsWith('.d.ts'))
+    .filter(name => /\.(tsx?|mts)$/.test(name) && !name.endsWith('.d.ts'))
     .map(name => {
       const path = `${folder}/${name.replaceAll(sep, '/')}`;
       const text = readFileSync(join(root, path), 'utf8');
