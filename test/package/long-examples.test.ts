@@ -24,7 +24,7 @@ test('the job queue example passes in jest with ts-jest and both clients, and je
   assert.doesNotMatch(stderr, /did not exit/);
 });
 
-test('on etcd, the job queue example skips its tests with a partition or a long advance, and passes the others', async t => {
+test('on etcd, the job queue example skips the tests with a partition or a long advance, and no other', async t => {
   const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const variables = { KVORUM_ETCD: etcd.server };

@@ -234,7 +234,8 @@ test('mocha skips the tests that etcd cannot run', async t => {
 test('Playwright skips the tests that etcd cannot run', async t => {
   const files = createFiles({
     header: options => `import { createTest } from 'kvorum/testing/playwright';
-      const test = createTest(${JSON.stringify(options)}), { afterAll, afterEach, beforeAll, beforeEach, describe } = test;`,
+      const test = createTest(${JSON.stringify(options)});
+      const { afterAll, afterEach, beforeAll, beforeEach, describe } = test;`,
     context: '{ cluster }',
     etcd: '',
     more: "test.fail('skipped if expected to fail', ({ cluster }) => cluster.trace());",

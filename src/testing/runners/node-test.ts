@@ -28,7 +28,6 @@ interface NodeTest extends AsyncResource {
   timeout: number | null;
   readonly subtests: readonly NodeTest[];
   readonly hooks: Record<HookName, NodeTest[]>;
-  skip(reason: string): void;
   runHook(name: HookName, args: { readonly ctx: object }): Promise<void>;
   getRunArgs(): { readonly ctx: object };
   createHook(name: string, fn: UserFunction, options: unknown): unknown;
@@ -147,8 +146,7 @@ function skipIfUnsupported(test: NodeTest, fixture: Fixture): void {
   const reason = fixture.findSkipReason(test, [...own, ...ofSubtests]);
   if (reason === undefined) return;
   // After an uncaught error, the runner would fail the test again, as aborted.
-  Object.assign(test, { error: null, passed: true, fail() {} });
-  test.skip(reason);
+  Object.assign(test, { skipped: true, message: reason, error: null, passed: true, fail() {} });
 }
 
 /** Returns a `runHook` that skips the tests and hooks of skipped suites, and records the errors of hooks. */
@@ -157,8 +155,7 @@ function wrapRunHook(runHook: NodeTest['runHook']): NodeTest['runHook'] {
     const test = testsByContext.get(args.ctx) ?? this;
     const reason = findInAncestors(test.parent ?? undefined, skippedSuites);
     if (reason !== undefined && name === 'beforeEach') {
-      Object.assign(test, { fn() {}, plan: null });
-      test.skip(reason);
+      Object.assign(test, { skipped: true, message: reason, fn() {}, plan: null });
     }
     if (reason !== undefined || (name === 'after' && unopenedSuites.has(this))) return;
     try {
