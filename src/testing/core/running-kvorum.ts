@@ -16,7 +16,6 @@ import { type ClusterLog, withClusterLog } from './cluster-log.js';
 import { type InitialState, takeSnapshot } from './initial-state.js';
 import { Inputs } from './inputs.js';
 import { RecentRequests } from './recent-requests.js';
-
 import { RunningCluster, type Scope } from './running-cluster.js';
 
 type UnfiredRules = ReturnType<Cluster['host']['interceptor']['trackUnfiredRules']>;
