@@ -119,7 +119,7 @@ async function assertOutcomes(project: Project | undefined, { args, read, count,
       `${name}\n${bad.output}`,
     );
   }
-  assert.match(bad.output + failures.join(), /cannot use dataDir on etcd/);
+  assert.match(bad.output + failures.join(), /cannot use dataDir with KVORUM_ETCD/);
 }
 
 const useCluster = (options: object): string =>

@@ -70,7 +70,6 @@ const help: HelpText = {
     'ETCDCTL_KEY. With --lab, a rule that has never fired fails the run, unless COMMAND removes it with remove-rule.',
   examples: [
     'kvorum exec -- go test ./...',
-    'kvorum exec --kubernetes --manifests config/crd -- go test ./...',
     'kvorum exec --etcd /usr/bin/etcd -- make test',
     'kvorum exec --tls --chaos --seed 7 -- npm test',
   ],
