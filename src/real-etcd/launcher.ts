@@ -31,6 +31,8 @@ export interface LaunchOptions extends Pick<RunOptions, 'env' | 'hasOwnSession'>
   readonly secondPort?: 'plain' | 'http' | undefined;
   /** The parent of the data directories. By default, the workspace's directory. */
   readonly directory?: string | undefined;
+  /** Replaces {@link MemberProcess.waitUntilServing} at the start, whose read shows in the member's metrics. */
+  readonly waitUntilReady?: (member: MemberProcess) => Promise<void>;
 }
 
 /** On a TLS port that also serves HTTP, etcd passes gRPC through Go's HTTP server, which is several times slower. */
@@ -64,6 +66,8 @@ export class MemberProcess {
   /** The URL for kvorum's own calls. */
   readonly internalUrl: string;
   readonly dataDirectory: string;
+  /** Has the output of the latest process. */
+  readonly logFile: string;
   readonly command: Command;
   readonly #workspace: Workspace;
   readonly #options: LaunchOptions;
@@ -79,6 +83,7 @@ export class MemberProcess {
     this.secondUrl = secondUrl;
     this.internalUrl = plainUrl ?? clientUrl;
     this.dataDirectory = join(options.directory ?? workspace.directory, name);
+    this.logFile = join(workspace.directory, `${name}.log`);
     const flags = {
       name,
       'data-dir': this.dataDirectory,
@@ -147,7 +152,7 @@ export class MemberProcess {
 
   #spawn(): Run {
     const { env = process.env, hasOwnSession = true } = this.#options;
-    const logFile = join(this.#workspace.directory, `${this.name}.log`);
+    const { logFile } = this;
     // A graceful stop would first transfer leadership.
     const options = { env: withoutEtcdVariables(env), hasOwnSession, logFile, stopSignal: 'SIGKILL' } as const;
     const run = { subprocess: this.#workspace.run(this.command, options), log: new EtcdLog(logFile), hasExited: false };
@@ -158,7 +163,7 @@ export class MemberProcess {
 
 /** Starts the members, and resolves when all of them serve. Rejects with one line; the caller closes `workspace`. */
 export async function launchMembers(workspace: Workspace, options: LaunchOptions): Promise<MemberProcess[]> {
-  const { ports, tls, secondPort } = options;
+  const { ports, tls, secondPort, waitUntilReady = member => member.waitUntilServing() } = options;
   const scheme = tls === undefined ? 'http' : 'https';
   const createUrl = async (ownScheme: string, port = 0): Promise<string> => {
     const reservation = port === 0 ? await reserveFreePort() : undefined;
@@ -175,6 +180,6 @@ export async function launchMembers(workspace: Workspace, options: LaunchOptions
     });
   }
   const members = plans.map(urls => new MemberProcess(workspace, options, urls, plans));
-  await Promise.all(members.map(member => member.waitUntilServing()));
+  await Promise.all(members.map(waitUntilReady));
   return members;
 }

@@ -7,10 +7,9 @@
  *
  * A cluster started here is removed when `stop()` resolves or when this process exits.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { connect } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { Workspace } from '../../src/host/workspace/workspace.js';
 import { launchMembers, type MemberProcess } from '../../src/real-etcd/launcher.js';
@@ -68,8 +67,13 @@ export interface StartEtcdOptions {
   readonly tls?: readonly string[] | undefined;
 }
 
-/** etcd prints this once the member has joined a cluster that has a leader and listens for clients. */
+/** Both releases print this once the member has joined a cluster that has a leader and listens for clients. */
 const READY_PATTERN = /serving client traffic (in)?securely/;
+/**
+ * A new member of the reference release raises its storage version in the background, sometimes 4 s after it serves
+ * clients. Until it prints this, its status and snapshots have an older version, or none.
+ */
+const STORAGE_UPDATED_PATTERN = new RegExp(`"new-storage-version":"${REFERENCE_RELEASE}.0"`);
 
 const found = new Map<EtcdVersion, Promise<EtcdBinaries | undefined>>();
 
@@ -111,15 +115,17 @@ export async function startEtcd(options: StartEtcdOptions): Promise<EtcdCluster>
       ports: Array.from({ length: options.members }, () => 0),
       flags: [...flags, ...(tls ?? [])],
       directory,
-      ...(tls && { tls: {}, secondPort: 'plain' }),
+      tls: tls && {},
+      waitUntilReady: member => waitForLog(member, READY_PATTERN),
     });
-    if (version === REFERENCE_RELEASE) await Promise.all(processes.map(waitForStorageVersion));
+    if (version === REFERENCE_RELEASE)
+      await Promise.all(processes.map(each => waitForLog(each, STORAGE_UPDATED_PATTERN)));
     const members = processes.map(({ name, clientUrl, dataDirectory, subprocess }) => {
       return { name, endpoint: new URL(clientUrl).host, dataDirectory, pid: subprocess.pid as number };
     });
     const restart = (member: MemberProcess): Promise<void> => {
       member.restart();
-      return member.waitUntilServing();
+      return waitForLog(member, READY_PATTERN);
     };
     return {
       binaries,
@@ -135,13 +141,10 @@ export async function startEtcd(options: StartEtcdOptions): Promise<EtcdCluster>
   }
 }
 
-/**
- * A new member of the reference release raises its storage version in the background, sometimes 4 s after it serves
- * clients. Until then, its status and snapshots have an older version, or none.
- */
-async function waitForStorageVersion({ internalUrl }: MemberProcess): Promise<void> {
-  using client = connect({ endpoints: internalUrl });
-  await eventually(async () => (await client.status()).storageVersion === `${REFERENCE_RELEASE}.0`);
+/** Waits without a request, which would show in a comparison of metrics. Rejects if the member exits first. */
+async function waitForLog(member: MemberProcess, pattern: RegExp): Promise<void> {
+  await eventually(() => member.hasExited || pattern.test(readFileSync(member.logFile, 'utf8')));
+  if (member.hasExited) throw new Error(await member.explainExit());
 }
 
 /** Starts a voter and a learner for one test, and returns their endpoints; undefined if the test was skipped. */
