@@ -10,6 +10,7 @@ import { createUnsupportedError } from '../real-etcd/unsupported.js';
 import { findEtcdCommand } from '../runtime/etcd-variable.js';
 import type { InitialState } from '../testing/core/initial-state.js';
 import type { RunningCluster } from '../testing/core/running-cluster.js';
+import { RunningKvorum } from '../testing/core/running-kvorum.js';
 import { startRunningCluster } from '../testing/core/start.js';
 import type { ReusableCluster } from './clusters.js';
 import type { LoanOptions } from './options.js';
@@ -49,7 +50,7 @@ export async function startPooledCluster({ cluster, kubernetes }: LoanOptions): 
     await running.recover();
     await running.save(INITIAL, false);
     // The first test sees a restored cluster, like every other test.
-    if (kubernetes === undefined) await running.reset(INITIAL);
+    if (running instanceof RunningKvorum && kubernetes === undefined) await running.checkpointOf(INITIAL).restore();
     const unrestored = await describeUnrestoredData(running);
     const reset = async (): Promise<boolean> =>
       // The server in `from` may have other data by now.

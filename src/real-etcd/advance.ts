@@ -5,12 +5,14 @@
  * etcd reports the remaining time in whole seconds, and looks for expired leases twice a second. The call therefore ends
  * only when the leases whose time was certainly over are gone or renewed.
  */
+
 import type { EtcdClient, LeaseTimeToLive } from '../client/client.js';
 import { findNamedLeases } from '../host/cluster/named-leases.js';
 import type { AdvanceOptions, AdvanceResult } from '../host/cluster/test-cluster.js';
+import { forEachConcurrently } from '../runtime/concurrency.js';
 import { realClock } from '../runtime/real-clock.js';
 import { poll } from '../runtime/retry.js';
-import { callForEach, readLeases, renewLease, revokeLease } from './leases.js';
+import { readLeases, renewLease, revokeLease } from './leases.js';
 
 export const ADVANCE_SECONDS_MAX = 30;
 
@@ -32,9 +34,9 @@ export async function waitForLeases(client: EtcdClient, options: AdvanceOptions)
   const leftMs = (): number => Math.max(0, startMs + seconds * 1_000 - realClock.nowMs());
   const hasPassed = async (): Promise<boolean> => {
     const passed = seconds - leftMs() / 1_000;
-    await callForEach(keep, id => renewLease(client, id));
+    await forEachConcurrently(keep, id => renewLease(client, id));
     const due = [...unrevoked].filter(id => endsWithin(id, passed) || hasOutlivedTtl(id, passed));
-    await callForEach(due, id => revokeLease(client, id).then(() => unrevoked.delete(id)));
+    await forEachConcurrently(due, id => revokeLease(client, id).then(() => unrevoked.delete(id)));
     return passed === seconds;
   };
   await poll(realClock, hasPassed, { delayMs: () => Math.min(STEP_MS, leftMs()) });

@@ -13,8 +13,8 @@ import { checkNoArgument, checkOptionsArgument, findMember } from '../host/argum
 import { checkAdvanceOptions } from '../host/cluster/advance.js';
 import type { Cluster, MemberRef } from '../host/cluster/cluster.js';
 import {
-  CLIENT_OPTIONS,
   createNoLeaderError,
+  findPinned,
   HEAL_ALL_OPTIONS,
   HEAL_ALL_TIMEOUT_FACTOR,
   LEADER_OPTIONS,
@@ -52,8 +52,6 @@ export interface EtcdResources {
   readonly settings: MemberSettings;
   readonly credentials: ClientCredentials | undefined;
 }
-
-const NEVER = new Promise<void>(() => {});
 
 export class EtcdCluster implements Omit<Cluster, 'host'> {
   readonly server = 'etcd';
@@ -93,7 +91,12 @@ export class EtcdCluster implements Omit<Cluster, 'host'> {
       createClient: channel => this.#createUserClient(channel),
     });
     for (const { id, endpoint } of this.members) {
-      this.#proxies.addMember(BigInt(`0x${id}`), link => openRelayListener(link, endpoint), NEVER, logger);
+      this.#proxies.addMember(
+        BigInt(`0x${id}`),
+        link => openRelayListener(link, endpoint),
+        workspace.whenClosed,
+        logger,
+      );
     }
   }
 
@@ -313,8 +316,7 @@ export class EtcdCluster implements Omit<Cluster, 'host'> {
   }
 
   #openUserChannel(options: ClusterClientOptions): Channel {
-    checkOptionsArgument("client({ member: 'm2' })", options, CLIENT_OPTIONS);
-    const pinned = 'member' in options ? findMember(this.members, options.member) : undefined;
+    const pinned = findPinned(this.members, options);
     return this.#admin.open(pinned, (feature, remedy) => this.#unsupported.reject(feature, remedy));
   }
 

@@ -4,10 +4,12 @@
  * The history stays, and so does the size of the store. If that could matter to the next test, or if a test has changed
  * what the API cannot undo, the members start again without data.
  */
+
 import type { EtcdClient } from '../client/client.js';
+import { forEachConcurrently } from '../runtime/concurrency.js';
 import type { EtcdCluster } from './cluster.js';
 import { KeyDifference, type SavedKey } from './keys.js';
-import { callForEach, readLeases, renewLease, revokeLease } from './leases.js';
+import { readLeases, renewLease, revokeLease } from './leases.js';
 import { readAuthVersion, restoreUsers, type SavedUsers, saveUsers } from './users.js';
 
 export interface EtcdState {
@@ -101,7 +103,7 @@ export class EtcdStates {
     const difference = new KeyDifference(keys);
     for await (const kv of client.stream(ALL_KEYS)) difference.add(kv);
     for (const transactions of difference.plan(this.#cluster.settings)) {
-      await callForEach(transactions, success => client.txn({ success }));
+      await forEachConcurrently(transactions, success => client.txn({ success }));
     }
     this.#keys = { keys, revision: await readRevision() };
   }
@@ -110,9 +112,9 @@ export class EtcdStates {
 /** A saved lease that still exists is renewed, not replaced, because a client of a hook may keep it alive. */
 async function restoreLeases(client: EtcdClient, leases: EtcdState['leases']): Promise<void> {
   const existing = await client.leases();
-  await callForEach(existing, id => (leases.has(id) ? renewLease(client, id) : revokeLease(client, id)));
+  await forEachConcurrently(existing, id => (leases.has(id) ? renewLease(client, id) : revokeLease(client, id)));
   const live = await readLeases(client, leases.keys());
-  await callForEach(leases, async ([id, ttlSeconds]) => {
+  await forEachConcurrently(leases, async ([id, ttlSeconds]) => {
     if (live.get(id)?.grantedTtlSeconds === ttlSeconds) return;
     await revokeLease(client, id);
     await client.leaseGrant({ id, ttlSeconds });

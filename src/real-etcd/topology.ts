@@ -1,5 +1,6 @@
 /** Which member of a real etcd leads, according to the members' logs. No link is cut, so every active member counts. */
 import { ClosedError } from '../client/client.js';
+import { leaderTimeoutMs } from '../host/cluster/topology.js';
 import { realClock } from '../runtime/real-clock.js';
 import { poll } from '../runtime/retry.js';
 import { type EtcdMember, POLL_MS } from './member.js';
@@ -12,7 +13,7 @@ export class EtcdTopology {
   #election: Promise<unknown> | undefined;
 
   constructor(members: readonly EtcdMember[], electionTimeoutMs: number, isClosed: () => boolean) {
-    this.timeoutMs = Math.max(10_000, 4 * electionTimeoutMs);
+    this.timeoutMs = leaderTimeoutMs(electionTimeoutMs);
     this.#members = members;
     this.#isClosed = isClosed;
   }

@@ -1,4 +1,4 @@
-/** The features that a test has asked of a real etcd in vain. Such a test must not pass, even if it catches the error. */
+/** The unsupported features that a test has used on a real etcd. The test must not pass, even if it catches the error. */
 import { StartError } from '../base/start-error.js';
 
 export class UnsupportedFeatures {

@@ -4,6 +4,7 @@
  */
 import { type EtcdClient, EtcdError, GrpcCode, type Permission, type Range } from '../client/client.js';
 import { hasEtcdMessage } from '../client/errors.js';
+import { forEachConcurrently } from '../runtime/concurrency.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import { createUnsupportedError } from './unsupported.js';
 
@@ -56,21 +57,16 @@ export async function restoreUsers(client: EtcdClient, { isEnabled, users, roles
   }
   const [oldUsers, oldRoles] = await Promise.all([client.user.list(), client.role.list()]);
   if (oldUsers.length > 0) await client.auth.disable();
-  await Promise.all(oldUsers.map(name => client.user.delete(name)));
-  await Promise.all(oldRoles.map(name => client.role.delete(name)));
-  await Promise.all(
-    roles.map(async ({ name, permissions }) => {
-      await client.role.add(name);
-      for (const permission of permissions)
-        await client.role.grantPermission(name, rangeOf(permission), permission.type);
-    }),
-  );
-  await Promise.all(
-    users.map(async ({ name, password, roles: granted }) => {
-      await client.user.add(name, password?.text);
-      for (const role of granted) await client.user.grantRole(name, role);
-    }),
-  );
+  await forEachConcurrently(oldUsers, name => client.user.delete(name));
+  await forEachConcurrently(oldRoles, name => client.role.delete(name));
+  await forEachConcurrently(roles, async ({ name, permissions }) => {
+    await client.role.add(name);
+    for (const permission of permissions) await client.role.grantPermission(name, rangeOf(permission), permission.type);
+  });
+  await forEachConcurrently(users, async ({ name, password, roles: granted }) => {
+    await client.user.add(name, password?.text);
+    for (const role of granted) await client.user.grantRole(name, role);
+  });
   if (isEnabled) await client.auth.enable();
 }
 

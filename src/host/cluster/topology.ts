@@ -20,6 +20,11 @@ const LOSSY_DROP_RATE = 0.3;
 /** A request at a follower, an election and a step of `advance` each take two round trips. A wait allows twice that. */
 const ROUND_TRIPS_PER_WAIT = 4;
 
+/** Returns the default wait for a leader in a cluster without delayed links. */
+export function leaderTimeoutMs(electionTimeoutMs: number): number {
+  return Math.max(10_000, 4 * electionTimeoutMs);
+}
+
 export class Topology<Member extends HostedMember> {
   readonly #cluster: HostedCluster<Member>;
   #election: Promise<unknown> | undefined;
@@ -30,7 +35,7 @@ export class Topology<Member extends HostedMember> {
 
   /** How long to wait for a leader, or for a member that is behind, unless the caller sets a timeout. */
   get timeoutMs(): number {
-    return Math.max(10_000, 4 * this.#cluster.electionTimeoutMs) + this.linkAllowanceMs;
+    return leaderTimeoutMs(this.#cluster.electionTimeoutMs) + this.linkAllowanceMs;
   }
 
   /** The time that every wait adds for delayed links. A link that is too slow for any request counts as cut. */

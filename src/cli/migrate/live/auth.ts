@@ -12,9 +12,9 @@ import type { AuthStatus } from '../../../client/admin/auth.js';
 import { type EtcdClient, EtcdError, GrpcCode } from '../../../client/client.js';
 import { DataDirectory } from '../../../host/data/directory.js';
 import { temporaryPath } from '../../../host/data/temporary.js';
+import { forEachConcurrently } from '../../../runtime/concurrency.js';
 import { Database } from '../../../snapshot/bbolt/database.js';
 import { SnapshotFile } from '../../../snapshot/file.js';
-import { forEachConcurrently } from './concurrency.js';
 
 /** The number of users and roles that a message names. */
 const NAMES_MAX = 10;

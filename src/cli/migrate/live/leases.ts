@@ -6,7 +6,7 @@
  */
 import { type EtcdClient, EtcdError, GrpcCode } from '../../../client/client.js';
 import { LeaseKeeper } from '../../../client/lease/keep-alive.js';
-import { forEachConcurrently } from './concurrency.js';
+import { forEachConcurrently } from '../../../runtime/concurrency.js';
 import { foreignWriteError } from './errors.js';
 import { listLeases } from './lease-list.js';
 
