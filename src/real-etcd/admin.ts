@@ -10,9 +10,10 @@ import { ClosedError } from '../client/client.js';
 import { errorFromCode, hasEtcdMessage } from '../client/errors.js';
 import { RemoteChannel } from '../client/remote/channel.js';
 import { isTokenRejection, TransportError } from '../client/retry/failure.js';
+import { CLOSE_GRACE_MS } from '../host/cluster/supervisor.js';
 import { proxiedChannel } from '../host/proxy/channel.js';
 import { ProxyLink } from '../host/proxy/link.js';
-import { defer } from '../runtime/clock.js';
+import { defer, sleep } from '../runtime/clock.js';
 import { keepAliveUntil } from '../runtime/hold-process.js';
 import { realClock } from '../runtime/real-clock.js';
 import { EtcdErrorCode } from '../wire/errors.js';
@@ -36,6 +37,8 @@ export class AdminChannels {
   /** The connections to each member. The first is for new calls; the others have an outdated login. */
   readonly #connections = new Map<EtcdMember, RemoteChannel[]>();
   readonly #outdated = new WeakSet<RemoteChannel>();
+  /** The unary calls that were sent, and have no response yet. */
+  readonly #calls = new Set<Promise<unknown>>();
   #isClosed = false;
 
   constructor(topology: EtcdTopology) {
@@ -64,9 +67,11 @@ export class AdminChannels {
         if (election !== undefined) await election;
         const connection = connect();
         if (connection instanceof EtcdError) return await rejectLater(connection);
-        const response = await connection.unary(method, request, options).catch(error => {
-          throw explain(error, method);
-        });
+        const call = connection.unary(method, request, options);
+        this.#calls.add(call);
+        const response = await call
+          .finally(() => this.#calls.delete(call))
+          .catch(error => Promise.reject(explain(error, method)));
         this.#recordAuthChange(method, request);
         return response;
       },
@@ -94,6 +99,11 @@ export class AdminChannels {
       },
     };
     return proxiedChannel(channel, this.#link);
+  }
+
+  /** Resolves when the calls in flight have ended, or after a grace period. */
+  async drain(): Promise<void> {
+    await Promise.race([Promise.allSettled(this.#calls), sleep(realClock, CLOSE_GRACE_MS, { ref: false })]);
   }
 
   /** Fails the calls to a member that is down, so that reads and streams continue at another one. */

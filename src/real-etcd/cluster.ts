@@ -75,6 +75,7 @@ export class EtcdCluster implements Omit<Cluster, 'host'> {
     const context = {
       logger,
       unsupported: this.#unsupported,
+      drain: () => this.#admin.drain(),
       onDown: (each: EtcdMember) => this.#admin.disconnect(each),
     };
     this.#resources = resources;

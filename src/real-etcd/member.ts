@@ -24,6 +24,8 @@ export const POLL_MS = 5;
 interface MemberContext {
   readonly logger: Logger;
   readonly unsupported: UnsupportedFeatures;
+  /** Waits for the calls in flight of the cluster's own clients. */
+  readonly drain: () => Promise<void>;
   /** Called when `member` is being stopped, and when its process has exited. */
   readonly onDown: (member: EtcdMember) => void;
 }
@@ -88,14 +90,17 @@ export class EtcdMember implements LabMember {
   }
 
   kill(): Promise<void> {
-    return this.#end('killed', async () => {});
+    return this.#end('killed', async () => this.#context.onDown(this));
   }
 
   stop(): Promise<void> {
     return this.#end('stopped', async () => {
       const { subprocess } = this.#process;
-      subprocess.signal('SIGTERM');
       if (this.#isPaused) subprocess.signal('SIGCONT');
+      await this.#context.drain();
+      // etcd would wait for the streams of the cluster's own clients.
+      this.#context.onDown(this);
+      subprocess.signal('SIGTERM');
       await poll(realClock, () => this.#process.hasExited, { delayMs: POLL_MS, timeoutMs: STOP_TIMEOUT_MS });
     });
   }
@@ -147,8 +152,6 @@ export class EtcdMember implements LabMember {
       const wasRunning = this.running;
       this.#isStopping = true;
       if (!wasRunning) return;
-      // A graceful stop would wait for the streams of the cluster's own clients.
-      this.#context.onDown(this);
       await prepare();
       await this.#process.subprocess.stop();
       this.#record(event);

@@ -54,6 +54,16 @@ testOn(ALL_SERVERS, 'a client and its watch continue after a kill, a stop and a 
   }),
 );
 
+testOn(ETCD_RELEASES, 'a graceful stop of the leader lets the calls in flight finish', t =>
+  new Suite(t, {}).run(async ({ cluster, client }) => {
+    const leader = await cluster.waitForLeader();
+    await client.get('key');
+    const puts = Array.from({ length: 32 }, (_, at) => client.put(`key/${at}`, ''));
+    await Promise.all([...puts, leader.stop()]);
+    assert.equal((await client.getAll({ prefix: 'key/' })).count, puts.length);
+  }),
+);
+
 testOn(ALL_SERVERS, 'waitForLeader fails without a quorum, and healAll restores it', t =>
   new Suite(t, {}).run(async ({ cluster, client }) => {
     const leader = await cluster.waitForLeader();
