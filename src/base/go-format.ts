@@ -1,4 +1,12 @@
-/** Sizes and durations as etcd and etcdctl print them. */
+/** Sizes and durations as etcd and etcdctl print them, and booleans as they read them. */
+
+const TRUE = /^(1|t|T|true|TRUE|True)$/;
+const FALSE = /^(0|f|F|false|FALSE|False)$/;
+
+/** Parses a boolean as Go's strconv does. Returns undefined for any other text. */
+export function parseGoBoolean(text: string): boolean | undefined {
+  return FALSE.test(text) ? false : TRUE.test(text) || undefined;
+}
 
 /** Formats a size as etcdctl does: `3.6 MB`. */
 export function humanSize(bytes: number): string {

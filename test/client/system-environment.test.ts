@@ -1,4 +1,4 @@
-/** The environment variables that Node.js reads at its start, in a child process. */
+/** The environment variables that Node.js and `connect()` read, in a child process. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createConnection } from 'node:net';
@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { createServer } from 'node:tls';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
-import { runCommand } from '../support/command.js';
+import { runCommand, runKvorum } from '../support/command.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { serve } from './scripted-server.js';
 
@@ -25,6 +25,19 @@ test('NODE_DEBUG=kvorum prints the diagnostics of the client', async t => {
   const port = await serve(t, stream => stream.respond({ ':status': 503 }));
   const { stderr } = await runScript(createRead({ endpoints: `127.0.0.1:${port}` }), { NODE_DEBUG: 'kvorum' });
   assert.match(stderr, /^KVORUM \d+: retry \{"method":"Range",/m);
+});
+
+test('connect() reads the variables of exec --tls, and reads none of them if it has options', async () => {
+  const script = `
+    import { connect } from '${CLIENT}';
+    process.env.ETCDCTL_DIAL_TIMEOUT = '${HANG_TIMEOUT_MS}ms';
+    await connect().put('a', '1');
+    const explicit = connect({ endpoints: process.env.ETCDCTL_ENDPOINTS, connectTimeoutMs: 100 });
+    console.log(await explicit.get('a').catch(error => error.outcome));
+    try { connect({ timeoutMs: 1000 }); } catch (error) { console.log(error.code); }`;
+  const program = [process.execPath, '--input-type=module', '--eval', script];
+  const { code, stdout, stderr } = await runKvorum(['exec', '--tls', '--members', '1', '--', ...program]);
+  assert.deepEqual([code, stdout], [0, 'not-sent\nKVORUM_INVALID_OPTION\n'], stderr);
 });
 
 test('the client tunnels through an https:// proxy only if it trusts its certificate', async t => {

@@ -1,16 +1,15 @@
 /** Parses the values of flags with the syntax of Go's strconv and time packages. This module is pure. */
 import { formatDuration, parseDurationMs } from '../../base/duration.js';
+import { parseGoBoolean } from '../../base/go-format.js';
 import type { Flag, FlagKind, ValueByKind } from './flag.js';
 
-const TRUE = /^(1|t|T|true|TRUE|True)$/;
-const FALSE = /^(0|f|F|false|FALSE|False)$/;
 const INTEGER = /^([+-]?)(0x(?:_?[\da-f])+|0b(?:_?[01])+|0o(?:_?[0-7])+|0(?:_?[0-7])*|[1-9](?:_?\d)*)$/i;
 const DECIMAL = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 
 const PARSERS: { readonly [Kind in FlagKind]: (text: string) => ValueByKind[Kind] | undefined } = {
   text: text => text,
   list: text => text.split(',').flatMap(item => item.trim() || []),
-  boolean: text => (FALSE.test(text) ? false : TRUE.test(text) || undefined),
+  boolean: parseGoBoolean,
   integer(text) {
     // Some flags of etcd are unsigned.
     const value = parseInteger(text);
@@ -57,7 +56,7 @@ export function describeValues({ keyword, ...flag }: Flag): string {
 }
 
 export function isTrue(text = ''): boolean {
-  return TRUE.test(text);
+  return parseGoBoolean(text) === true;
 }
 
 /** Parses an integer such as `10_000`, `0x10` or the octal `010`. */

@@ -5,6 +5,7 @@
  */
 import { invalidOption, type StartError } from '../../base/start-error.js';
 import { decodeText } from '../../base/text-encoding.js';
+import { type Credentials, parseCredentials } from '../../client/environment.js';
 import type { FlagTable } from '../args/flag.js';
 import { readInputLine } from '../terminal/input.js';
 
@@ -15,11 +16,6 @@ export const credentialFlags = {
 
 /** Follows the error of a request that had no user. */
 export const LOGIN_REMEDY = '; the cluster requires a login, so add --user NAME';
-
-export interface Credentials {
-  readonly username: string;
-  readonly password: string;
-}
 
 /** Prompts for a password. Undefined if prompting is not possible. */
 type Prompt = ((question: string) => Promise<string>) | undefined;
@@ -39,10 +35,8 @@ export async function readCredentials(
     if (given.password !== undefined) throw invalidOption('--password requires --user');
     return undefined;
   }
-  // With a separate password, a colon is part of the user name.
-  if (password !== undefined && password !== '') return { username: user, password };
-  const colon = user.indexOf(':');
-  if (colon !== -1) return { username: user.slice(0, colon), password: user.slice(colon + 1) };
+  const credentials = parseCredentials(user, password);
+  if (credentials !== undefined) return credentials;
   if (prompt === undefined)
     throw invalidOption(`no password for ${user}: add --password, or use --user ${user}:PASSWORD`);
   return { username: user, password: await prompt('Password: ') };

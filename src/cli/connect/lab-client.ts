@@ -4,9 +4,10 @@ import type { IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { urlToHttpOptions } from 'node:url';
 import { invalidOption, StartError } from '../../base/start-error.js';
+import type { Credentials } from '../../client/environment.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { reportWait } from '../terminal/waiting.js';
-import { type Credentials, LOGIN_REMEDY } from './credentials.js';
+import { LOGIN_REMEDY } from './credentials.js';
 import { httpRequest } from './http.js';
 
 export interface LabAddress {

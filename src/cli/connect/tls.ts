@@ -1,10 +1,8 @@
 /** The flags `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify`, with etcdctl's variables. */
-import { invalidOption, StartError } from '../../base/start-error.js';
-import { decodePem } from '../../base/text-encoding.js';
+import { invalidOption } from '../../base/start-error.js';
 import type { ConnectOptions, TlsOptions } from '../../client/connect.js';
 import type { RecordedTls } from '../../host/data/running-record.js';
-import { readBoundedFile } from '../../runtime/bounded-input.js';
-import { CREDENTIAL_FILE } from '../../runtime/input-limits.js';
+import { readPemFile } from '../../runtime/pem-file.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 
 export const tlsFlags = {
@@ -68,13 +66,5 @@ export function withRecordedTls<Options extends ConnectOptions>(options: Options
 
 function readPem(name: string, path: string): string {
   if (path === '') throw invalidOption(`empty string is passed to --${name} option`);
-  const bytes = readBoundedFile(
-    path,
-    CREDENTIAL_FILE,
-    ({ code }) => new StartError('KVORUM_FILE_ACCESS', `--${name}: cannot read ${path}: ${code}`),
-  );
-  const pem = decodePem(bytes, `--${name}: ${path}`);
-  const content = name === 'key' ? 'private key' : 'certificate';
-  if (pem.includes(`${content.toUpperCase()}-----`)) return pem;
-  throw new StartError('KVORUM_INVALID_CERTIFICATE', `--${name}: ${path} contains no ${content} in PEM format`);
+  return readPemFile(`--${name}`, path, name === 'key' ? 'private key' : 'certificate');
 }

@@ -5,6 +5,7 @@
 
 import { invalidOption } from '../../base/start-error.js';
 import type { TraceBatch, TraceRecordJson } from '../../base/trace-json.js';
+import type { Credentials } from '../../client/environment.js';
 import { LabError } from '../../lab/error.js';
 import { readEvents } from '../../lab/event-stream.js';
 import { decodeMatcher } from '../../lab/matcher.js';
@@ -13,7 +14,7 @@ import type { TraceEvents } from '../../lab/responses.js';
 import { TRACE } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import { readVariable } from '../args/parse.js';
-import { type Credentials, LOGIN_REMEDY } from '../connect/credentials.js';
+import { LOGIN_REMEDY } from '../connect/credentials.js';
 import { formatQuery, logInToLab, parseLabUrl, streamLab } from '../connect/lab-client.js';
 import {
   type ConnectionValues,
