@@ -474,8 +474,9 @@ test('loops that sleep between attempts use src/runtime/retry.ts', () => {
     // These loops do periodic work, and wait for no condition.
     /^src\/(cli\/(bench\/(monitor|compare\/pace)|control\/lease)|host\/(api\/trace-feed|cluster\/backups))\.ts$/,
     /^src\/cli\/(bench\/script-workload|drill\/probe-loop)\.ts$/,
+    /^src\/client\/recipes\/mirror-follower\.ts$/,
     // A policy or a member decides whether and how long these loops sleep.
-    /^src\/(client\/(kv\/range-stream|recipes\/stm)|host\/cluster\/(advance|supervisor))\.ts$/,
+    /^src\/(client\/(kv\/range-stream|recipes\/stm|remote\/balancer)|host\/cluster\/(advance|supervisor))\.ts$/,
     // The console runs in a browser, and the simulator imitates Node's timers.
     /^src\/(console|simulator\/node)\//,
   ];

@@ -1,5 +1,5 @@
 /**
- * Makes unary calls, and gives their errors the caller's stack trace.
+ * Runs the calls of a client's public methods: counts them for a drain, and gives their errors the caller's stack trace.
  *
  * An error is created where the response arrives, so its stack does not contain the application's code. The stack is
  * therefore captured again on the way out, when V8 knows the async callers. Successful calls pay nothing for this.
@@ -8,8 +8,8 @@
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { OptionRules } from '../runtime/option-rules.js';
 import { Method } from '../wire/methods.js';
-import type { RequestHints } from '../wire/request-hints.js';
 import { CALL_OPTIONS, checkOptions } from './arguments.js';
+import { callsOf } from './calls-in-flight.js';
 import { type CallOptions, type Channel, EtcdError } from './channel.js';
 import { fromDecodeError, fromReadError } from './errors.js';
 import type { RequestOptions } from './retry/attempts.js';
@@ -21,7 +21,6 @@ interface CallCodec<Result> {
   readonly decode: (response: Uint8Array) => Result;
   /** The rules for the call's options. Defaults to `CALL_OPTIONS`. */
   readonly options?: OptionRules;
-  readonly hints?: RequestHints;
 }
 
 /** Encodes a request that has no fields. */
@@ -37,14 +36,19 @@ export async function call<Result>(
   channel: Channel,
   method: Method,
   options: CallOptions | undefined,
-  { encode, decode, options: rules = CALL_OPTIONS, hints }: CallCodec<Result>,
+  { encode, decode, options: rules = CALL_OPTIONS }: CallCodec<Result>,
 ): Promise<Result> {
+  const calls = callsOf(channel);
+  const isAccepted = calls.begin();
   try {
+    if (!isAccepted) await calls.reject(method);
     checkOptions(options, rules);
-    return decode(await channel.unary(method, encode(), hints === undefined ? options : { ...options, ...hints }));
+    return decode(await channel.unary(method, encode(), options));
   } catch (error) {
     const isRead = method === Method.KvRange || method === Method.KvTxn;
     throw setCallerStack(isRead ? fromReadError(error) : error, options, call);
+  } finally {
+    if (isAccepted) calls.end();
   }
 }
 
@@ -66,12 +70,20 @@ export async function sendTracked(
   }
 }
 
-/** Awaits `work`, an operation that consists of several calls, and gives its error the caller's stack trace. */
-export async function withCallerStack<Value>(work: Promise<Value>, options?: CallOptions): Promise<Value> {
+/** Runs `work`, a call that consists of several requests. A drain waits for it, and its error gets the caller's stack. */
+export async function runCall<Value>(
+  channel: Channel,
+  options: CallOptions | undefined,
+  work: () => Promise<Value>,
+): Promise<Value> {
+  const calls = callsOf(channel);
+  const isAccepted = calls.begin();
   try {
-    return await work;
+    return await (isAccepted ? work() : calls.reject());
   } catch (error) {
-    throw setCallerStack(error, options, withCallerStack);
+    throw setCallerStack(error, options, runCall);
+  } finally {
+    if (isAccepted) calls.end();
   }
 }
 

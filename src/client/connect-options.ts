@@ -50,14 +50,14 @@ export interface ConnectOptions {
   /** The password of `username`. The client keeps it, to log in again when its token expires. */
   readonly password?: string;
   /**
-   * How long a call tries to reach a server.
+   * How long a call tries to reach a server. Once the client has been connected, a call with a timeout tries until then.
    *
    * @default 5000
    */
   readonly connectTimeoutMs?: number;
   /**
-   * The timeout of each request that has no `timeoutMs` of its own; `timeoutMs: Infinity` exempts a call. It does not
-   * limit watches, streams, or the wait for a lock or leadership. By default there is none.
+   * The timeout of each request that has no `timeoutMs` of its own, including its retries; `timeoutMs: Infinity` exempts
+   * a call. It does not limit watches, streams, or the wait for a lock or leadership. By default there is none.
    */
   readonly timeoutMs?: number;
 }

@@ -5,6 +5,8 @@ import { ProtoError } from '../base/proto.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../wire/errors.js';
 import { EtcdError } from './channel.js';
 
+type FailedRequest = { readonly [Name in 'method' | 'endpoint' | 'outcome']?: EtcdError[Name] | undefined };
+
 /**
  * The revisions that a read or watch needs have been compacted, or the store of a watch was restored to an earlier
  * revision. Read the current state again, and start a new watch after the revision of that read.
@@ -112,7 +114,16 @@ export class UnknownOutcomeError extends EtcdError {
         'have been applied, so read its keys before you run it again',
       { cause },
     );
+    setRequest(this, { ...(cause instanceof EtcdError && cause), method: 'Txn', outcome: 'unknown' });
   }
+}
+
+/** Records in `error` which request has failed. An unknown detail stays absent, so that logs do not show it. */
+export function setRequest<Failed extends EtcdError>(
+  error: Failed,
+  { method, endpoint, outcome }: FailedRequest,
+): Failed {
+  return Object.assign(error, method && { method }, endpoint && { endpoint }, outcome && { outcome });
 }
 
 /** Creates the error for a watch or renewal stream that its server has ended with the status OK. */
@@ -160,7 +171,7 @@ export function isTimeout(error: unknown): boolean {
 /** Converts etcd's error for a read at a compacted revision into a CompactedError. Returns any other error unchanged. */
 export function fromReadError(error: unknown): unknown {
   return hasEtcdMessage(error, EtcdErrorCode.Compacted) && !(error instanceof CompactedError)
-    ? new CompactedError(0)
+    ? setRequest(new CompactedError(0), error as EtcdError)
     : error;
 }
 

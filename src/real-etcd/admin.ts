@@ -8,6 +8,7 @@
 import { type Channel, type ClientStream, EtcdError, type StreamListener } from '../client/channel.js';
 import { ClosedError } from '../client/client.js';
 import { errorFromCode, hasEtcdMessage } from '../client/errors.js';
+import { nodeNetwork } from '../client/grpc/network.js';
 import { RemoteChannel } from '../client/remote/channel.js';
 import { isTokenRejection, TransportError } from '../client/retry/failure.js';
 import { CLOSE_GRACE_MS } from '../host/cluster/supervisor.js';
@@ -141,7 +142,9 @@ export class AdminChannels {
     if (connections[0] !== undefined && !this.#outdated.has(connections[0])) return connections[0];
     const password = this.passwords.get(ROOT);
     const login = password === undefined ? {} : { username: ROOT, password };
-    const connection = new RemoteChannel({ endpoints: member.process.internalUrl, ...login });
+    // The channel around this one publishes the calls.
+    const network = { ...nodeNetwork, isInternal: true };
+    const connection = new RemoteChannel({ endpoints: member.process.internalUrl, ...login }, network);
     this.#connections.set(member, [connection, ...connections]);
     return connection;
   }

@@ -38,6 +38,7 @@ class MockSession implements Session {
   acceptsRequests = true;
   isClosed = false;
   readonly bytesRead = 0;
+  streamsMax = Number.POSITIVE_INFINITY;
   readonly streams: MockStream[] = [];
   readonly destroy = mock.fn();
   readonly ping = mock.fn();

@@ -1,5 +1,6 @@
 /** The client against the limits, timeouts and error responses of nginx, without TLS. */
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { test } from 'node:test';
 import { connect, type EtcdClient, GrpcCode } from 'kvorum';
 import { Method } from '../../src/wire/methods.js';
@@ -40,6 +41,19 @@ const CASES: Readonly<Record<string, Case>> = {
     },
   },
 
+  'a GOAWAY repeats only the writes that were sent, however many wait for a stream': {
+    directives: ['keepalive_requests 100', 'http2_max_concurrent_streams 16'],
+    async run(client) {
+      let retries = 0;
+      const count = () => retries++;
+      subscribe('kvorum:client:retry', count);
+      await Promise.all(times(3_000, () => client.put('linear', 'v')));
+      unsubscribe('kvorum:client:retry', count);
+      assert.equal((await client.get('linear'))?.version, 3_000);
+      assert.ok(retries <= 30 * 16, `${retries} retries`);
+    },
+  },
+
   '120 watches and 100 concurrent writes fit into a limit of 4 streams': {
     directives: ['http2_max_concurrent_streams 4'],
     async run(client) {
@@ -56,7 +70,10 @@ const CASES: Readonly<Record<string, Case>> = {
       await client.get('queued');
       const blocker = client.channel.stream(Method.Watch, { message() {}, end() {} });
       blocker.send(CREATE_WATCH);
-      await assert.rejects(client.put('queued', 'late', { timeoutMs: 50 }), { code: GrpcCode.DeadlineExceeded });
+      await assert.rejects(client.put('queued', 'late', { timeoutMs: 50 }), {
+        code: GrpcCode.DeadlineExceeded,
+        outcome: 'not-sent',
+      });
       blocker.cancel();
       await client.put('queued', 'next');
       assert.equal((await client.get('queued'))?.version, 1);

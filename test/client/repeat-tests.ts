@@ -7,6 +7,7 @@ export async function repeatClientTests(targets: Readonly<Record<string, TargetS
   await Promise.all([
     import('./system-lease.test.js'),
     import('./system-lock.test.js'),
+    import('./system-production.test.js'),
     import('./system-recipes.test.js'),
     import('./system-results.test.js'),
     import('./system-text.test.js'),

@@ -1,5 +1,6 @@
 /** Alarms, defragmentation, leader transfers, and mirrors of a restored store. */
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { test } from 'node:test';
 import { GrpcCode } from 'kvorum';
 import { followersOf, leaderOf, startTestCluster } from '../support/cluster.js';
@@ -40,6 +41,29 @@ test("moveLeader() finds the leader among the endpoints, and fails at a follower
     [next, other, leaderOf(cluster)].map(({ endpoint }) => endpoint),
   ).moveLeader(memberId);
   assert.equal(await cluster.waitForLeader(), next);
+});
+
+test("sync() neither waits for another watch whose events a rule holds, nor overtakes the mirror's own", async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = connectTestClient(t, cluster.endpoints);
+  using mirror = await client.mirror('mirrored');
+  await client.watch('watched').created;
+  const rule = cluster.inject({ method: 'Watch', key: 'watched', hold: true });
+  await client.put('watched', '');
+  await eventually(() => rule.held[0]);
+  const onCall = t.mock.fn();
+  subscribe('tracing:kvorum:client:call:start', onCall);
+  t.after(() => void unsubscribe('tracing:kvorum:client:call:start', onCall));
+  await mirror.sync();
+  assert.deepEqual(
+    onCall.mock.calls.map(({ arguments: [call] }) => call.method),
+    ['Range', 'Status'],
+  );
+  cluster.inject({ method: 'Watch', key: 'mirrored', delayMs: 200 });
+  await client.put('mirrored', 'late');
+  await client.put('other', '');
+  await mirror.sync();
+  assert.equal(mirror.get('mirrored')?.value, 'late');
 });
 
 test('a mirror follows the store back to a checkpoint, in process and over the network', async t => {

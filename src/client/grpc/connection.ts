@@ -16,10 +16,9 @@ import type { Session } from '../http2/session.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import { Keepalive } from './keepalive.js';
 import { type CallHeaders, type Origin, RequestHeaders } from './request-headers.js';
-import { RECYCLED, REFUSED, type Status } from './status.js';
+import { PING_TIMED_OUT, RECYCLED, REFUSED, type Status } from './status.js';
 
 const DROPPED: Status = { code: GrpcCode.Unavailable, message: 'Connection dropped' };
-const PING_TIMED_OUT: Status = { code: GrpcCode.Unavailable, message: 'Connection dropped: no response to a ping' };
 
 interface ConnectionSettings extends Origin {
   readonly clock: Clock;
@@ -27,6 +26,8 @@ interface ConnectionSettings extends Origin {
   readonly pingIntervalMs: number;
   /** Called if the server closes the connection because the pings are too frequent. */
   onTooManyPings(): void;
+  /** Called when `isReady` or `hasFreeStream` may have changed because of the server or the end of a call. */
+  onChange(): void;
   onDestroyed(connection: Connection): void;
 }
 
@@ -58,9 +59,14 @@ export class Connection implements CallOwner {
         this.#lastStreamId = lastStreamId;
         this.#refusal = code === ErrorCode.NoError && lastStreamId > 0 ? RECYCLED : REFUSED;
         this.#destroyIfUnused();
+        settings.onChange();
       },
+      onSettings: () => settings.onChange(),
       // A paused call whose response is complete outlives the session.
-      onClose: () => this.#destroyIfUnused(),
+      onClose: () => {
+        this.#destroyIfUnused();
+        settings.onChange();
+      },
     };
   }
 
@@ -74,7 +80,12 @@ export class Connection implements CallOwner {
     return !this.#isDestroyed && this.session.acceptsRequests;
   }
 
-  /** Starts a call. The connection must be ready. */
+  /** False if a new call would exceed the server's limit. One call always starts, so that pings notice a dead server. */
+  get hasFreeStream(): boolean {
+    return this.#calls.size < Math.max(this.session.streamsMax, 1);
+  }
+
+  /** Starts a call. The connection must be usable. */
   startCall(headers: CallHeaders, listener: CallListener): GrpcCall {
     const call = new GrpcCall(this, this.#headers.build(headers), listener);
     this.#calls.set(call.streamId, call);
@@ -89,9 +100,9 @@ export class Connection implements CallOwner {
 
   release(call: GrpcCall): void {
     this.#calls.delete(call.streamId);
-    if (this.#calls.size > 0) return;
-    this.#keepalive.setHasCalls(false);
+    if (this.#calls.size === 0) this.#keepalive.setHasCalls(false);
     this.#destroyIfUnused();
+    this.#settings.onChange();
   }
 
   /** Closes the socket without waiting for the server, and ends the open calls with `status`. */

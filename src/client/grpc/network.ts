@@ -34,6 +34,9 @@ export interface Network {
   handshake(route: Route, target: Target, signal: AbortSignal): Promise<Session>;
 }
 
+/** Keeps an idle connection in the table of a NAT, where servers allow no pings. Go's default is the same. */
+const TCP_KEEP_ALIVE_MS = 15_000;
+
 export const nodeNetwork: Network = { clock: realClock, resolve, handshake };
 
 /** Alternates between IPv6 and IPv4. */
@@ -61,7 +64,7 @@ async function handshake({ address, tls }: Route, target: Target, signal: AbortS
     return orAborted(new Promise(done => layer.once(event, done)), scope.signal);
   };
   const tcp = loadNet()
-    .connect({ ...target, noDelay: true })
+    .connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_MS })
     .unref();
   let tunnel = tcp;
   let socket = tcp;

@@ -15,6 +15,10 @@ export interface Status {
 export const REFUSED: Status = { code: GrpcCode.Unavailable, message: 'Stream refused by server' };
 /** Like `REFUSED`, because the server has retired a connection on which it accepted earlier calls. */
 export const RECYCLED: Status = { ...REFUSED };
+export const PING_TIMED_OUT: Status = {
+  code: GrpcCode.Unavailable,
+  message: 'Connection dropped: no response to a ping',
+};
 
 const OK: Status = { code: GrpcCode.Ok, message: '' };
 

@@ -53,6 +53,8 @@ const PING_DATA = new Uint8Array(8);
 export interface SessionListener {
   /** Called before the streams after `lastStreamId`, which the server has not processed, are reset. */
   onGoaway(code: ErrorCode, lastStreamId: number, debugText: string): void;
+  /** Called after the server has sent settings. */
+  onSettings(): void;
   /** Called once, after the open streams have been reset. */
   onClose(): void;
 }
@@ -63,6 +65,8 @@ export interface Session {
   readonly bytesRead: number;
   readonly acceptsRequests: boolean;
   readonly isClosed: boolean;
+  /** The server's limit on concurrent streams. */
+  readonly streamsMax: number;
   /** Opens a stream with the fields of all `headers`. It waits while the server's limit on streams is reached. */
   request(headers: readonly HeaderSet[], listener: ResponseListener): RequestStream;
   /** Sends a ping. Only the latest callback is kept. */
@@ -75,6 +79,7 @@ export class ClientSession implements Session, StreamOwner {
   listener: SessionListener | undefined;
   bytesRead = 0;
   isClosed = false;
+  streamsMax = Number.POSITIVE_INFINITY;
   readonly clock: Clock;
   readonly sender: Sender;
   readonly #socket: Socket;
@@ -85,7 +90,6 @@ export class ClientSession implements Session, StreamOwner {
   readonly #streams = new InFlightMap<ClientStream>();
   /** The streams that wait for the server's limit, in the order of their ids. */
   readonly #queued = new Map<ClientStream, readonly HeaderSet[]>();
-  #streamsMax = Number.POSITIVE_INFINITY;
   #nextStreamId: number;
   #lastOpenedId = 0;
   #hasGoaway = false;
@@ -126,7 +130,7 @@ export class ClientSession implements Session, StreamOwner {
   request(headers: readonly HeaderSet[], listener: ResponseListener): RequestStream {
     const stream = new ClientStream(this.#nextStreamId, this, listener);
     this.#nextStreamId += 2;
-    if (this.#queued.size === 0 && this.#streams.size < this.#streamsMax) this.#open(stream, headers);
+    if (this.#queued.size === 0 && this.#streams.size < this.streamsMax) this.#open(stream, headers);
     else this.#queued.set(stream, headers);
     return stream;
   }
@@ -153,7 +157,7 @@ export class ClientSession implements Session, StreamOwner {
 
   #openQueued(): void {
     for (const [stream, headers] of this.#queued) {
-      if (this.#streams.size >= this.#streamsMax || this.#hasGoaway || this.isClosed) return;
+      if (this.#streams.size >= this.streamsMax || this.#hasGoaway || this.isClosed) return;
       this.#queued.delete(stream);
       this.#open(stream, headers);
     }
@@ -241,13 +245,14 @@ export class ClientSession implements Session, StreamOwner {
       const code = settingError(id, value);
       if (code !== undefined) throw new ConnectionError(code, `the value ${value} for setting ${id}`);
       if (id === Setting.HeaderTableSize) sender.encoder.setTableBytesMax(value);
-      else if (id === Setting.MaxConcurrentStreams) this.#streamsMax = value;
+      else if (id === Setting.MaxConcurrentStreams) this.streamsMax = value;
       else if (id === Setting.InitialWindowSize) sender.initialWindowBytes = value;
     }
     sendSettingsAck(sender.prepareAck());
     for (const { body } of this.#streams.values()) sender.send(body);
     this.#openQueued();
     this.#ready.resolve();
+    this.listener?.onSettings();
   }
 
   #onPingAck(): void {

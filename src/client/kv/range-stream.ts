@@ -16,6 +16,7 @@ import { optionRules } from '../../runtime/option-rules.js';
 import { Method } from '../../wire/methods.js';
 import { CALL_RULES, checkOptions } from '../arguments.js';
 import { setCallerStack } from '../call.js';
+import { callsOf } from '../calls-in-flight.js';
 import { type CallOptions, type Channel, clockOf } from '../channel.js';
 import { CompactedError, fromReadError } from '../errors.js';
 import { Attempts } from '../retry/attempts.js';
@@ -81,6 +82,9 @@ export async function* streamRange(
 ): AsyncGenerator<KeyValue, void> {
   checkOptions(options, STREAM_OPTIONS);
   const reader = new RangeReader(channel, namespace, range, options);
+  // With a policy, the read is part of another call.
+  const calls = policy === undefined ? callsOf(channel) : undefined;
+  if (calls?.begin() === false) await calls.reject(Method.KvRangeStream);
   const scope = new Scope(clockOf(channel), options);
   const nextPage = () =>
     policy === undefined
@@ -92,6 +96,7 @@ export async function* streamRange(
     throw setCallerStack(fromReadError(error), policy ?? options);
   } finally {
     scope.end();
+    calls?.end();
     await reader.close();
   }
 }

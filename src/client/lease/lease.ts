@@ -6,12 +6,13 @@ import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption } from '../arguments.js';
-import { call, encodeEmpty, ignoreResponse, withCallerStack } from '../call.js';
+import { call, encodeEmpty, ignoreResponse, runCall } from '../call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from '../channel.js';
 import { withJson, withText } from '../display.js';
 import { LeaseLostError } from '../errors.js';
 import type { Namespace } from '../kv/namespace.js';
 import { FLAG, type LeaseRef, toLeaseId } from '../kv/requests.js';
+import type { RequestOptions } from '../retry/attempts.js';
 import { orAborted, Scope } from '../scope.js';
 import { withKeys } from '../text.js';
 import { type LeaseKeeper, type LeaseValidity, RENEWALS_PER_TTL } from './keep-alive.js';
@@ -95,17 +96,12 @@ function requireTtl(options: LeaseOptions | undefined): number {
   return ttlSeconds;
 }
 
-export function revokeLease(
-  channel: Channel,
-  lease: LeaseRef,
-  options?: CallOptions,
-  lockName?: Uint8Array,
-): Promise<void> {
-  return call(channel, Method.LeaseRevoke, options, {
-    encode: () => encode('etcdserverpb.LeaseRevokeRequest', { ID: toLeaseId(lease) }),
-    hints: { lockName },
-    decode: ignoreResponse,
-  });
+export function revokeLease(channel: Channel, lease: LeaseRef, options?: CallOptions): Promise<void> {
+  return call(channel, Method.LeaseRevoke, options, { encode: () => encodeRevoke(lease), decode: ignoreResponse });
+}
+
+function encodeRevoke(lease: LeaseRef): Uint8Array {
+  return encode('etcdserverpb.LeaseRevokeRequest', { ID: toLeaseId(lease) });
 }
 
 /** Resolves with undefined if the lease does not exist. */
@@ -218,7 +214,30 @@ export class Lease implements AsyncDisposable {
    * @throws {@link EtcdError} if the request fails. The lease is then no longer renewed, and expires.
    */
   revoke(options?: CallOptions): Promise<void> {
-    return withCallerStack(this.#revoke(options), options);
+    return runCall(this.#context.channel, options, () => this.revokeAsStep(options));
+  }
+
+  /**
+   * Like {@link Lease.revoke}, as a step of another call, which a drain does not reject.
+   *
+   * @internal
+   */
+  async revokeAsStep(options: CallOptions | undefined): Promise<void> {
+    checkOptions(options, CALL_OPTIONS);
+    const wasKeptAlive = this.#isKeptAlive;
+    if (wasKeptAlive) this.#context.keeper.drop(this.id);
+    this.#markLost('it was revoked');
+    try {
+      const hinted: RequestOptions = { ...options, lockName: this.#context.lockName };
+      await this.#context.channel.unary(Method.LeaseRevoke, encodeRevoke(this.id), hinted);
+      this.#isRevoked = true;
+    } catch (error) {
+      this.#isRevoked = error instanceof EtcdError && error.code === GrpcCode.NotFound;
+      if (this.#isRevoked) return;
+      // The lease may still exist, and must then expire.
+      if (wasKeptAlive) this.#context.keeper.release(this.id);
+      throw error;
+    }
   }
 
   /** Stops renewing the lease. Its keys remain until the TTL expires. To delete them now, use {@link Lease.revoke}. */
@@ -266,23 +285,6 @@ export class Lease implements AsyncDisposable {
       throw error;
     } finally {
       scope.end();
-    }
-  }
-
-  async #revoke(options: CallOptions | undefined): Promise<void> {
-    checkOptions(options, CALL_OPTIONS);
-    const wasKeptAlive = this.#isKeptAlive;
-    if (wasKeptAlive) this.#context.keeper.drop(this.id);
-    this.#markLost('it was revoked');
-    try {
-      await revokeLease(this.#context.channel, this.id, options, this.#context.lockName);
-      this.#isRevoked = true;
-    } catch (error) {
-      this.#isRevoked = error instanceof EtcdError && error.code === GrpcCode.NotFound;
-      if (this.#isRevoked) return;
-      // The lease may still exist, and must then expire.
-      if (wasKeptAlive) this.#context.keeper.release(this.id);
-      throw error;
     }
   }
 

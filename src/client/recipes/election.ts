@@ -3,11 +3,12 @@
 import { cloneBytes, compareBytes } from '../../base/bytes.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { CALL_OPTIONS, checkOptions } from '../arguments.js';
-import { setCallerStack, withCallerStack } from '../call.js';
+import { runCall, setCallerStack } from '../call.js';
+import { callsOf } from '../calls-in-flight.js';
 import { type CallOptions, clockOf, EtcdError } from '../channel.js';
 import { type Bytes, toBytes } from '../kv/ranges.js';
 import { KeyValue, type ResponseHeader, toLocalKv } from '../kv/results.js';
-import { retryLimits } from '../retry/steps.js';
+import { readLimits, retryLimits } from '../retry/steps.js';
 import { orAborted, Scope } from '../scope.js';
 import { Watch } from '../watch/watch.js';
 import { type Acquisition, acquireOwnership, Ownership, type OwnershipOptions, toStoreName } from './ownership.js';
@@ -53,7 +54,7 @@ export class Election {
    * @throws {@link EtcdError} with `GrpcCode.DeadlineExceeded` when `options.timeoutMs` elapses.
    */
   campaign(value: Bytes, options: CampaignOptions = {}): Promise<Leadership> {
-    return withCallerStack(this.#campaign(value, options), options);
+    return runCall(this.#context.channel, options, () => this.#campaign(value, options));
   }
 
   /**
@@ -63,7 +64,7 @@ export class Election {
    * @returns The leader's key and value, or undefined if there is no leader.
    */
   leader(options?: CallOptions): Promise<KeyValue | undefined> {
-    return withCallerStack(this.#leader(options), options);
+    return runCall(this.#context.channel, options, () => this.#leader(options));
   }
 
   /**
@@ -77,6 +78,7 @@ export class Election {
   async *observe(options: CallOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     checkOptions(options, CALL_OPTIONS);
     const { channel, namespace } = this.#context;
+    if (callsOf(channel).isDraining) await callsOf(channel).reject();
     const scope = new Scope(clockOf(channel), options);
     try {
       const store = retryingStore(channel, {
@@ -103,7 +105,7 @@ export class Election {
     const { channel, namespace } = this.#context;
     const scope = new Scope(clockOf(channel), options);
     try {
-      const store = retryingStore(channel, { signal: scope.signal, ...retryLimits(options) });
+      const store = retryingStore(channel, { signal: scope.signal, ...readLimits(channel, options) });
       const { kv } = await readOwner(store, this.#name);
       return kv && toLocalKv(toKeyValue(kv), namespace);
     } finally {
@@ -131,7 +133,7 @@ export class Leadership extends Ownership implements AsyncDisposable {
    * @throws {@link EtcdError} with the message `election: not leader` if the leadership has been lost.
    */
   proclaim(value: Bytes, options?: CallOptions): Promise<void> {
-    return withCallerStack(this.#proclaim(value, options), options);
+    return runCall(this.acquisition.context.channel, options, () => this.#proclaim(value, options));
   }
 
   /**

@@ -33,6 +33,11 @@ export class KeyMap {
     this.#sorted = undefined;
   }
 
+  /** Iterates over the pairs in no particular order. */
+  values(): Iterable<KeyValue> {
+    return this.#pairs.values();
+  }
+
   /** Returns the pairs in ascending key order. Later changes do not affect the array. */
   sorted(): readonly KeyValue[] {
     this.#sorted ??= [...this.#pairs.values()].sort((a, b) => compareBytes(a.keyBytes, b.keyBytes));

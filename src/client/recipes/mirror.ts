@@ -1,34 +1,19 @@
-/**
- * A local copy of a range.
- *
- *   choose a revision -> watch from the next one -> load the range at it -> apply the events until the watch ends
- *
- * The watch never reconnects, because a replaced cluster can have the same id and revision but other keys. The mirror
- * starts again at its own revision instead, so that it skips no event. After a compaction, a restore or a stalled watch
- * it starts at the store's revision.
- *
- * Invariant: between two turns of the event loop, and in every listener, the map equals the range at `revision`. A
- * revision is applied as a whole, and a load replaces the map only when it is complete.
- */
+/** The public side of a mirror: its reads and listeners. The follower keeps its map up to date. */
 
-import { equalBytes } from '../../base/bytes.js';
-import type { Clock } from '../../runtime/clock.js';
 import { BYTES, mustBe } from '../../runtime/value-rules.js';
 import { GrpcCode } from '../../wire/errors.js';
-import { Method } from '../../wire/methods.js';
 import { CALL_OPTIONS, checkArgument, checkOptions, invalidArgument } from '../arguments.js';
-import { withCallerStack } from '../call.js';
-import { type CallOptions, EtcdError } from '../channel.js';
+import { runCall } from '../call.js';
+import { type CallOptions, type Channel, clockOf, EtcdError } from '../channel.js';
 import { withText } from '../display.js';
-import { ClusterChangedError } from '../errors.js';
-import { type Bytes, copyRange, type Range } from '../kv/ranges.js';
-import type { RangeOptions } from '../kv/requests.js';
-import type { KeyValue, RangeResult } from '../kv/results.js';
-import { type RetryPolicy, retryLimits, retryTransient } from '../retry/steps.js';
-import { orAborted, Scope } from '../scope.js';
+import type { Namespace } from '../kv/namespace.js';
+import type { Bytes, Range } from '../kv/ranges.js';
+import type { KeyValue } from '../kv/results.js';
+import { readLimits } from '../retry/steps.js';
+import { Scope } from '../scope.js';
 import { defineText } from '../text.js';
-import type { Watch, WatchBatch, WatchOptions } from '../watch/watch.js';
-import { KeyMap } from './key-map.js';
+import type { KeyMap } from './key-map.js';
+import { type KeyChange, MirrorFollower } from './mirror-follower.js';
 
 /** The change of one key in a {@link Mirror}. */
 export interface MirrorChange {
@@ -46,19 +31,10 @@ export interface MirrorChange {
   readonly previous: KeyValue | undefined;
 }
 
-/** The part of EtcdClient that a mirror needs. */
-interface MirrorClient {
-  getAll(range: Range, options: RangeOptions): Promise<RangeResult>;
-  streamWithRetries(range: Range, policy: RetryPolicy, revision: number): AsyncIterable<KeyValue>;
-  watch(range: Range, options: WatchOptions): Watch;
-}
-
-/** How long `sync` waits for a watch that delivers nothing, before it loads the range from a server that responds. */
-const STALL_TIMEOUT_MS = 5_000;
-
 /**
  * A read-only local map of a range, which follows the store. It always equals the range at {@link Mirror.revision},
- * and loads the range again after a reconnect, compaction or restore. It keeps the process alive until it is closed.
+ * and resumes there after a reconnect. It loads the range again only after a compaction or restore. It keeps the process
+ * alive until it is closed.
  *
  * @example
  * using services = await client.mirror({ prefix: 'services/' });
@@ -68,26 +44,17 @@ const STALL_TIMEOUT_MS = 5_000;
  * console.log(services.get('services/a')?.value); // up
  */
 export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
-  readonly #client: MirrorClient;
-  readonly #clock: Clock;
-  readonly #range: Range;
+  readonly #channel: Channel;
+  readonly #follower: MirrorFollower;
   readonly #listeners = new Set<{ readonly listener: (changes: readonly MirrorChange[]) => void }>();
-  /** Aborted when the mirror is closed or has failed. */
-  readonly #stop = new AbortController();
   readonly #lost = new AbortController();
-  #pairs = new KeyMap();
-  #revision = 0;
-  /** The watch that follows the last load. Undefined during a load. */
-  #watch: Watch | undefined;
-  /** Whether the next load is at `#revision`, rather than at the store's revision. */
-  #canResume = false;
-  /** Wake the calls of `sync` after the next batch or load. */
-  readonly #waiters = new Set<() => void>();
 
-  private constructor(client: MirrorClient, clock: Clock, range: Range) {
-    this.#client = client;
-    this.#clock = clock;
-    this.#range = copyRange(range);
+  private constructor(channel: Channel, namespace: Namespace, range: Range) {
+    this.#channel = channel;
+    this.#follower = new MirrorFollower(channel, namespace, range, {
+      onChanges: changes => this.#notify(changes),
+      onFailure: error => this.#lost.abort(error),
+    });
   }
 
   /**
@@ -95,12 +62,12 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
    *
    * @internal
    */
-  static async open(client: MirrorClient, clock: Clock, range: Range, options?: CallOptions): Promise<Mirror> {
+  static async open(channel: Channel, namespace: Namespace, range: Range, options?: CallOptions): Promise<Mirror> {
     checkOptions(options, CALL_OPTIONS);
-    const mirror = new Mirror(client, clock, range);
-    const scope = new Scope(clock, options);
+    const mirror = new Mirror(channel, namespace, range);
+    const scope = new Scope(clockOf(channel), options);
     try {
-      void mirror.#follow(await mirror.#load({ signal: scope.signal, ...retryLimits(options) }));
+      await mirror.#follower.start({ signal: scope.signal, ...readLimits(channel, options) });
       return mirror;
     } catch (error) {
       mirror.close();
@@ -121,7 +88,24 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
 
   /** The revision at which the store's range equals this map. It decreases only after the store was restored. */
   get revision(): number {
-    return this.#revision;
+    return this.#follower.revision;
+  }
+
+  /** Whether the mirror has a watch, and its last check has reached a quorum. False during an outage and after the end. */
+  get isConnected(): boolean {
+    return this.#follower.isConnected;
+  }
+
+  /**
+   * The last time at which the mirror was known to be current, as `Date.now()` gives it: the map has every write that was
+   * acknowledged before then. The mirror checks that every 5 s, and {@link Mirror.sync} does too.
+   *
+   * @example
+   * const isReady = Date.now() - mirror.confirmedAt < 15_000;
+   */
+  get confirmedAt(): number {
+    this.#follower.isConfirmationUsed = true;
+    return this.#follower.confirmedAtMs;
   }
 
   /**
@@ -206,19 +190,19 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
   }
 
   /**
-   * Waits until the mirror has every write that any client had acknowledged before this call. It costs the server about
-   * as much as a read of the range.
+   * Waits until the mirror has every write that any client had acknowledged before this call. It reads one key, and
+   * not the range, except from `etcd grpc-proxy` and from etcd before 3.4.25 and 3.5.8.
    *
-   * @param options - Abort signal and timeout.
+   * @param options - Abort signal and timeout. Without them, the client's `timeoutMs` applies to each request and wait.
    * @throws {@link EtcdError} if the mirror is closed or lost, or the timeout elapses.
    */
   sync(options?: CallOptions): Promise<void> {
-    return withCallerStack(this.#sync(options), options);
+    return runCall(this.#channel, options, () => this.#sync(options));
   }
 
   /** Stops following the store. The map keeps its last state. */
   close(): void {
-    this.#stop.abort(new EtcdError(GrpcCode.Canceled, 'the mirror is closed'));
+    this.#follower.stop(new EtcdError(GrpcCode.Canceled, 'the mirror is closed'));
   }
 
   /** Closes the mirror at the end of a `using` block. */
@@ -228,95 +212,12 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
 
   #readPairs(): KeyMap {
     this.lost.throwIfAborted();
-    return this.#pairs;
+    return this.#follower.pairs;
   }
 
-  async #follow(first: Watch): Promise<void> {
-    const { signal } = this.#stop;
-    try {
-      for (let watch = first; ; watch = await this.#load({ signal, hasResponded: true })) {
-        try {
-          for await (const batch of watch.batches()) this.#apply(batch);
-        } catch (error) {
-          if (!isHistoryLost(error)) throw error;
-          this.#canResume = false;
-        }
-        this.#watch = undefined;
-      }
-    } catch (error) {
-      if (signal.aborted) return;
-      this.#stop.abort(error);
-      this.#lost.abort(error);
-    }
-  }
-
-  /** Replaces the map, and returns the watch that continues from there. */
-  async #load(policy: RetryPolicy): Promise<Watch> {
-    for (; ; this.#canResume = false) {
-      let watch: Watch | undefined;
-      try {
-        watch = await retryTransient(this.#clock, Method.Watch, policy, options => this.#startWatch(options));
-        const revision = await watch.created;
-        const pairs = new KeyMap();
-        for await (const kv of this.#client.streamWithRetries(this.#range, policy, revision)) pairs.set(kv);
-        // Only a watch that has lasted through the load shows that all keys come from one store.
-        if (!watch.isConnected) continue;
-        const changes = this.#listeners.size > 0 ? listChanges(this.#pairs, pairs) : [];
-        this.#pairs = pairs;
-        this.#revision = revision;
-        this.#watch = watch.followFailovers();
-        this.#canResume = true;
-        this.#notify(changes);
-        this.#wakeWaiters();
-        return watch;
-      } catch (error) {
-        policy.signal.throwIfAborted();
-        if (!isHistoryLost(error)) throw error;
-      } finally {
-        if (this.#watch !== watch) watch?.cancel();
-      }
-    }
-  }
-
-  /** Returns a created watch. The read comes first even if the revision is known, because it finds a healthy server. */
-  async #startWatch(options: CallOptions): Promise<Watch> {
-    const { revision } = await this.#client.getAll(this.#range, { countOnly: true, ...options });
-    const startRevision = (this.#canResume ? this.#revision : revision) + 1;
-    const watch = this.#client.watch(this.#range, { startRevision, progressNotify: true, signal: this.#stop.signal });
-    const scope = new Scope(this.#clock, options);
-    try {
-      await orAborted(watch.created, scope.signal);
-      return watch.endAtReconnect();
-    } catch (error) {
-      watch.cancel();
-      throw error;
-    } finally {
-      scope.end();
-    }
-  }
-
-  #apply({ events, isProgress, revision: progressRevision }: WatchBatch): void {
-    let changes: MirrorChange[] = [];
-    for (const [at, { type, kv, revision }] of events.entries()) {
-      // `sync` may have advanced the revision past changes that cancel each other.
-      if (revision <= this.#revision) continue;
-      if (changes.length === 0 && this.#stop.signal.aborted) return;
-      const previous = this.#pairs.get(kv.keyBytes);
-      if (type === 'delete') this.#pairs.delete(kv.keyBytes);
-      const current = type === 'put' ? this.#pairs.set(kv) : undefined;
-      // The bytes of `kv` would retain its entire response.
-      changes.push(toChange(current ?? previous ?? kv, current, previous));
-      if (events[at + 1]?.revision === revision) continue;
-      this.#revision = revision;
-      this.#notify(changes);
-      changes = [];
-    }
-    if (isProgress) this.#revision = Math.max(this.#revision, progressRevision);
-    this.#wakeWaiters();
-  }
-
-  #notify(changes: readonly MirrorChange[]): void {
-    if (changes.length === 0) return;
+  #notify(keyChanges: readonly KeyChange[]): void {
+    if (keyChanges.length === 0 || this.#listeners.size === 0) return;
+    const changes = keyChanges.map(toMirrorChange);
     for (const { listener } of [...this.#listeners]) {
       try {
         listener(changes);
@@ -328,93 +229,16 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
 
   async #sync(options: CallOptions | undefined): Promise<void> {
     checkOptions(options, CALL_OPTIONS);
-    const scope = new Scope(this.#clock, options, this.#stop.signal);
-    const policy = { signal: scope.signal, ...retryLimits(options) };
-    const earlierWatch = this.#watch;
+    const scope = new Scope(clockOf(this.#channel), options, this.#follower.stopped);
     try {
-      while (!(await this.#catchUp(policy, earlierWatch))) {
-        if (this.#watch === undefined) await this.#waitForProgress(scope.signal);
-      }
+      await this.#follower.sync({ signal: scope.signal, ...readLimits(this.#channel, options) });
     } finally {
       scope.end();
     }
   }
-
-  /**
-   * Returns false if the range is being loaded again meanwhile.
-   *
-   * Old servers answer a progress request too early, and proxies not at all, so a read finds the target instead: the
-   * range's last put and its number of keys. A map that has that put has all keys of the target with their values. If
-   * it also has no more keys, it equals the target.
-   */
-  async #catchUp(policy: RetryPolicy, earlierWatch: Watch | undefined): Promise<boolean> {
-    const watch = this.#watch;
-    const known = this.#revision;
-    const { signal } = policy;
-    const lastPut = { minModRevision: known + 1, sortBy: 'modRevision', descending: true, limit: 1 } as const;
-    const read = (options: CallOptions) => this.#client.getAll(this.#range, { ...lastPut, keysOnly: true, ...options });
-    const { revision, count, kvs } = await retryTransient(this.#clock, Method.KvRange, policy, read);
-    // The watch may follow another store than the one that has responded. Requiring the current connection of a watch
-    // that is newer than the call would let frequent failovers starve it.
-    const isOtherStore = revision < known || (watch === earlierWatch ? !watch?.isCurrent : !watch?.isConnected);
-    while (watch !== undefined && this.#watch === watch) {
-      if (!isOtherStore) {
-        const isEqual = this.#revision >= (kvs[0]?.modRevision ?? 0) && this.#pairs.size === count;
-        if (isEqual || this.#revision >= revision) {
-          this.#revision = Math.max(this.#revision, revision);
-          return true;
-        }
-        if (await this.#waitForProgress(signal)) continue;
-        this.#canResume = false;
-      }
-      // `#follow` loads the range when its watch ends.
-      if (this.#watch === watch) this.#watch = undefined;
-      watch.cancel();
-    }
-    return false;
-  }
-
-  /** Waits for the next batch or load. Returns false after `STALL_TIMEOUT_MS`. */
-  async #waitForProgress(signal: AbortSignal): Promise<boolean> {
-    let wake = (): void => {};
-    const progress = new Promise<void>(resolve => {
-      wake = resolve;
-    });
-    const wait = new Scope(this.#clock, { signal, timeoutMs: STALL_TIMEOUT_MS });
-    this.#waiters.add(wake);
-    await orAborted(progress, wait.signal).catch(() => {});
-    this.#waiters.delete(wake);
-    wait.end();
-    signal.throwIfAborted();
-    return !wait.signal.aborted;
-  }
-
-  #wakeWaiters(): void {
-    for (const wake of this.#waiters) wake();
-  }
 }
 
-/** Returns true if the revision of a read or watch is compacted, or belongs to a store that was restored or replaced. */
-function isHistoryLost(error: unknown): boolean {
-  return error instanceof ClusterChangedError || (error instanceof EtcdError && error.code === GrpcCode.OutOfRange);
-}
-
-function toChange({ keyBytes }: KeyValue, current: KeyValue | undefined, previous: KeyValue | undefined): MirrorChange {
-  const change = { keyBytes, current, previous };
-  defineText(change, 'key', keyBytes);
+function toMirrorChange(change: KeyChange): MirrorChange {
+  defineText(change, 'key', change.keyBytes);
   return withText(change as MirrorChange);
-}
-
-function listChanges(before: KeyMap, after: KeyMap): MirrorChange[] {
-  const changes: MirrorChange[] = [];
-  for (const previous of before.sorted()) {
-    if (after.get(previous.keyBytes) === undefined) changes.push(toChange(previous, undefined, previous));
-  }
-  for (const current of after.sorted()) {
-    const previous = before.get(current.keyBytes);
-    // Revisions repeat after a restore.
-    const isSame = previous?.modRevision === current.modRevision && equalBytes(previous.valueBytes, current.valueBytes);
-    if (!isSame) changes.push(toChange(current, current, previous));
-  }
-  return changes;
 }

@@ -95,7 +95,7 @@ class DedicatedLeaseSession implements Session {
   async #revoke(policy: RetryPolicy): Promise<void> {
     if (this.#isRevoked) return;
     await retryTransient(clockOf(this.#context.channel), Method.LeaseRevoke, policy, options =>
-      this.lease.revoke(options),
+      this.lease.revokeAsStep(options),
     );
     this.#isRevoked = true;
   }

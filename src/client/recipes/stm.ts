@@ -13,12 +13,14 @@ import { LEASE, mustBe, orNull } from '../../runtime/value-rules.js';
 import { Method } from '../../wire/methods.js';
 import { CALL_OPTIONS, checkOptions, invalidArgument } from '../arguments.js';
 import { sendTracked, setCallerStack } from '../call.js';
+import { callsOf } from '../calls-in-flight.js';
 import { type CallOptions, type Channel, clockOf } from '../channel.js';
 import { CompactedError, UnknownOutcomeError } from '../errors.js';
+import { readRange } from '../kv/internal-read.js';
 import type { Namespace } from '../kv/namespace.js';
-import { type Bytes, type Range, toBytes } from '../kv/ranges.js';
-import { type LeaseRef, type RangeOptions, toLeaseId } from '../kv/requests.js';
-import { KeyValue, type RangeResult } from '../kv/results.js';
+import { type Bytes, toBytes } from '../kv/ranges.js';
+import { type LeaseRef, toLeaseId } from '../kv/requests.js';
+import { KeyValue } from '../kv/results.js';
 import { type Comparison, decodeTxnResult, encodeTxn, type Operation } from '../kv/transaction.js';
 import { orAborted, Scope } from '../scope.js';
 
@@ -59,7 +61,6 @@ export interface StmTransaction {
 interface StmClient {
   readonly channel: Channel;
   readonly namespace: Namespace;
-  getAll(range: Range, options: RangeOptions): Promise<RangeResult>;
 }
 
 const PUT_OPTIONS = optionRules<StmPutOptions>({ lease: orNull(LEASE) });
@@ -75,6 +76,8 @@ export async function runStm<Result>(
 ): Promise<Result> {
   if (typeof callback !== 'function') throw invalidArgument(`callback ${mustBe('a function', callback)}`);
   checkOptions(options, CALL_OPTIONS);
+  const calls = callsOf(client.channel);
+  if (!calls.begin()) await calls.reject();
   const clock = clockOf(client.channel);
   const scope = new Scope(clock, options);
   const { signal } = scope;
@@ -92,6 +95,7 @@ export async function runStm<Result>(
     }
   } finally {
     scope.end();
+    calls.end();
   }
 }
 
@@ -168,7 +172,7 @@ class Attempt {
 
   async #read(key: Uint8Array): Promise<KeyValue | undefined> {
     const earlier = this.#revision;
-    const reading = earlier.then(revision => this.#client.getAll(key, { ...this.#options, revision: revision ?? 0 }));
+    const reading = earlier.then(revision => readRange(this.#client, key, { revision: revision ?? 0 }, this.#options));
     // Only the first read makes the others wait.
     this.#revision = earlier.then(
       revision =>
@@ -185,7 +189,7 @@ class Attempt {
     } catch (error) {
       this.#reads.delete(bytesToHex(key));
       this.isCompacted ||= error instanceof CompactedError && !this.#isOver;
-      throw error;
+      throw setCallerStack(error, this.#options);
     }
   }
 

@@ -26,17 +26,21 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const ENDPOINT_TIMEOUT_MIN_MS = 500;
 /** Delay after a round in which no endpoint accepted a connection. */
 const ROUND_DELAY_MS = 50;
+/** The user and password of a URL, which an error must not show. */
+const USER_INFO = /(?<=^\s*https?:\/\/)[^/?#]*@/i;
 
 export class Balancer {
   /** How long a call tries to reach a server. */
   readonly connectTimeoutMs: number;
   isClosed = false;
+  /** Called when `connection` may have changed, or may have a free stream. */
+  onChange = (): void => {};
   readonly #clock: Clock;
   readonly #endpoints: readonly Endpoint[];
   #current = 0;
   #epoch = 0;
-  /** Aborted when the epoch ends. */
-  #epochEnd = new AbortController();
+  /** The current round of `connect`. It ends with its epoch. */
+  #round: { readonly scope: Scope; readonly tried: Set<Endpoint> } | undefined;
 
   /** Throws a TypeError for an invalid endpoint, certificate or key. */
   constructor(options: InternalConnectOptions, network: Network) {
@@ -46,7 +50,8 @@ export class Balancer {
     // In `https://a:2379,b:2379`, a failover must not send the password and the keys in plain text.
     const impliesTls = options.tls === undefined && addresses.some(address => parseAddress(address).isSecure);
     const shared = impliesTls ? { ...options, tls: {} } : options;
-    this.#endpoints = addresses.map(address => new Endpoint(address, shared, network));
+    const onChange = (endpoint: Endpoint): void => this.#onEndpointChange(endpoint);
+    this.#endpoints = addresses.map(address => new Endpoint(address, shared, network, onChange));
   }
 
   get endpointCount(): number {
@@ -61,42 +66,35 @@ export class Balancer {
     return this.#epoch;
   }
 
+  get hasEverConnected(): boolean {
+    return this.#endpoints.some(endpoint => endpoint.hasEverConnected);
+  }
+
   /** The connection for new calls, if there is one. */
   get connection(): Connection | undefined {
     return this.#endpoint.connection;
   }
 
   /**
-   * Waits for one round of the endpoints, or until `connection` is set or the epoch has ended. The wait does not keep the
-   * process alive. Rejects with NoConnectionError if the round has failed and `giveUpAtMs` has passed.
+   * Tries the endpoints in rounds until `signal` is aborted, which the caller must do once `connection` is set. It does not
+   * keep the process alive.
    */
-  async connect(giveUpAtMs: number, signal: AbortSignal): Promise<void> {
-    assert(!this.isClosed || signal.aborted, 'a closed balancer does not connect');
+  async connect(signal: AbortSignal): Promise<void> {
+    assert(!this.isClosed, 'a closed balancer does not connect');
     const count = this.#endpoints.length;
     const endpointTimeoutMs = Math.max(this.connectTimeoutMs / count, ENDPOINT_TIMEOUT_MIN_MS);
-    const round = new Scope(this.#clock, { signal }, this.#epochEnd.signal);
-    const tried: number[] = [];
-    try {
-      for (let i = 0; i < count && !round.signal.aborted; i++) {
-        const position = (this.#current + i) % count;
-        const endpoint = this.#endpoints[position] as Endpoint;
-        tried.push(position);
-        const leftMs = giveUpAtMs - this.#clock.nowMs();
-        if (endpoint.connection === undefined && (i === 0 || leftMs > 0)) {
-          await endpoint.connect(Math.min(endpointTimeoutMs, leftMs), round.signal);
-        }
-        // The attempts at earlier endpoints continue, and may have succeeded meanwhile.
-        const ready = tried.find(each => this.#endpoints[each]?.connection !== undefined);
-        if (ready === undefined || round.signal.aborted) continue;
-        if (ready !== this.#current) this.#moveTo(ready, 'no-connection');
-        return;
+    while (!signal.aborted) {
+      const round = { scope: new Scope(this.#clock, { signal }), tried: new Set<Endpoint>() };
+      this.#round = round;
+      for (let i = 0; i < count && !round.scope.signal.aborted; i++) {
+        const endpoint = this.#endpoints[(this.#current + i) % count] as Endpoint;
+        round.tried.add(endpoint);
+        if (endpoint.connection !== undefined) this.#onEndpointChange(endpoint);
+        else await endpoint.connect(endpointTimeoutMs, round.scope.signal);
       }
-      signal.throwIfAborted();
-      if (round.signal.aborted) return;
-      if (this.#clock.nowMs() >= giveUpAtMs) throw this.describeFailures();
-      await sleep(this.#clock, ROUND_DELAY_MS, { signal, ref: false });
-    } finally {
-      round.end();
+      await sleep(this.#clock, ROUND_DELAY_MS, { signal: round.scope.signal, ref: false }).catch(() => {});
+      round.scope.end();
+      if (this.#round === round) this.#round = undefined;
     }
   }
 
@@ -110,6 +108,7 @@ export class Balancer {
     const endpoint = this.#endpoint;
     this.#moveTo((this.#current + 1) % this.#endpoints.length, reason);
     if (!keepConnection) endpoint.replaceConnection();
+    this.onChange();
     return true;
   }
 
@@ -117,12 +116,13 @@ export class Balancer {
   describeFailures(): NoConnectionError {
     const addressesByFailure = new Map<string, string[]>();
     for (const { address, lastFailure } of this.#endpoints) {
-      addressesByFailure.set(lastFailure, [...(addressesByFailure.get(lastFailure) ?? []), address]);
+      const shown = address.replace(USER_INFO, '');
+      addressesByFailure.set(lastFailure, [...(addressesByFailure.get(lastFailure) ?? []), shown]);
     }
     const parts = [...addressesByFailure].map(([failure, addresses]) => `${addresses.join(', ')}: ${failure}`);
     return new NoConnectionError(
       `no connection to ${parts.join('; ')}`,
-      this.#endpoints.some(endpoint => endpoint.hasEverConnected) ? undefined : this.connectTimeoutMs,
+      this.hasEverConnected ? undefined : this.connectTimeoutMs,
     );
   }
 
@@ -135,13 +135,19 @@ export class Balancer {
     return this.#endpoints[this.#current] as Endpoint;
   }
 
+  #onEndpointChange(endpoint: Endpoint): void {
+    // The attempts at the earlier endpoints of a round continue, and the first to succeed wins.
+    const isCandidate = this.#round?.tried.has(endpoint) === true && endpoint.connection !== undefined;
+    if (isCandidate && this.connection === undefined) this.#moveTo(this.#endpoints.indexOf(endpoint), 'no-connection');
+    this.onChange();
+  }
+
   #moveTo(position: number, reason: FailureReason): void {
     const from = this.endpointName;
-    const ended = this.#epochEnd;
     this.#current = position;
     this.#epoch += 1;
-    this.#epochEnd = new AbortController();
-    ended.abort(reason);
+    this.#round?.scope.abort(reason);
+    this.#round = undefined;
     publish('failover', () => ({ from, to: this.endpointName, reason }));
   }
 }

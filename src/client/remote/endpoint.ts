@@ -42,6 +42,7 @@ export class Endpoint {
   readonly #authority: string;
   readonly #clientName: string | undefined;
   readonly #check: InternalConnectOptions['checkEndpoint'];
+  readonly #onChange: () => void;
   /** The open connections, with their IP addresses. The least recently used is first. */
   readonly #connections = new Map<Connection, string>();
   #latest: { readonly connection: Connection; readonly host: string } | undefined;
@@ -53,8 +54,12 @@ export class Endpoint {
   #retryAtMs = 0;
   #pingIntervalMs = PING_INTERVAL_MS;
 
-  /** Opens nothing. Throws a TypeError for an invalid address, certificate or key. */
-  constructor(text: string, { name, tls, checkEndpoint, messageLimits }: InternalConnectOptions, network: Network) {
+  /**
+   * Opens nothing. `onChange` is called when `connection` may have changed, or may have a free stream. Throws a TypeError
+   * for an invalid address, certificate or key.
+   */
+  constructor(text: string, options: InternalConnectOptions, network: Network, onChange: (endpoint: Endpoint) => void) {
+    const { name, tls, checkEndpoint, messageLimits } = options;
     const address = parseAddress(text);
     const isSecure = address.isSecure ?? tls !== undefined;
     this.address = text;
@@ -63,6 +68,7 @@ export class Endpoint {
     this.#messageLimits = messageLimits;
     this.#clientName = name;
     this.#check = checkEndpoint;
+    this.#onChange = () => onChange(this);
     this.#route = {
       address,
       baseDirectory: findWorkingDirectory(),
@@ -147,6 +153,7 @@ export class Endpoint {
         onTooManyPings: () => {
           this.#pingIntervalMs = Math.min(2 * this.#pingIntervalMs, TIMER_MS_MAX);
         },
+        onChange: this.#onChange,
         onDestroyed: destroyed => {
           if (this.#connections.delete(destroyed))
             publish('disconnected', () => ({ endpoint: this.name, address: host }));
@@ -167,6 +174,7 @@ export class Endpoint {
       timer.close();
       this.#attempt = undefined;
     }
+    this.#onChange();
   }
 
   /** Moves the replaced addresses to the end, so that failovers visit all addresses in any order of the resolver. */

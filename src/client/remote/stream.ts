@@ -13,7 +13,6 @@ export class RemoteStream extends RetryingStream {
     super(listener, call);
     this.call = call;
     this.setRef(true);
-    call.scope.onAbort = reason => this.finish(reason as EtcdError);
     this.start(() =>
       call.attempt((connection, headers) =>
         this.attach(({ message, end }) =>
@@ -24,6 +23,8 @@ export class RemoteStream extends RetryingStream {
         ),
       ),
     );
+    const { signal } = call.scope;
+    signal.addEventListener('abort', () => this.finish(signal.reason as EtcdError));
   }
 
   get isCurrent(): boolean {

@@ -5,7 +5,7 @@ import { EtcdError } from '../channel.js';
 import { ClosedError, hasEtcdMessage, isTimeout } from '../errors.js';
 
 /** The fate of a failed request. Only a request whose outcome is `unknown` may have been applied. */
-type Outcome = 'not-sent' | 'rejected' | 'unknown';
+type Outcome = NonNullable<EtcdError['outcome']>;
 
 export type FailureReason =
   /** No endpoint has accepted a connection. */

@@ -6,15 +6,18 @@
  */
 import { assert } from '../../base/assert.js';
 import { cloneBytes } from '../../base/bytes.js';
+import { createDeferred } from '../../runtime/deferred.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { type ClientStream, EtcdError, type StreamListener } from '../channel.js';
-import { fromDecodeError } from '../errors.js';
+import { ClosedError, fromDecodeError } from '../errors.js';
 import type { Attempts } from './attempts.js';
 
 export class RetryingStream implements ClientStream {
   protected isEnded = false;
   readonly #listener: StreamListener;
   readonly #attempts: Attempts;
+  /** The end of the traced call. It is no failure if the client cancels the stream, or is closed. */
+  readonly #end = createDeferred();
   #current: ClientStream | undefined;
   /** Kept until the first response. */
   #requests: Uint8Array[] | undefined = [];
@@ -32,10 +35,14 @@ export class RetryingStream implements ClientStream {
 
   /** Runs the attempt loop, and reports its end to the listener. Each attempt calls `attach`. */
   start(attempt: () => Promise<void>): void {
-    this.#attempts.run(attempt).then(
-      () => this.finish(undefined),
-      error => this.finish(error instanceof EtcdError ? error : new EtcdError(GrpcCode.Internal, String(error))),
-    );
+    const run = (): Promise<void> => {
+      this.#attempts.run(attempt).then(
+        () => this.finish(undefined),
+        error => this.finish(error instanceof EtcdError ? error : new EtcdError(GrpcCode.Internal, String(error))),
+      );
+      return this.#end.promise;
+    };
+    this.#attempts.trace(run).catch(() => {});
   }
 
   /** Continues on the stream that `open` returns, and settles when that one ends. */
@@ -71,6 +78,7 @@ export class RetryingStream implements ClientStream {
 
   cancel(): void {
     this.isEnded = true;
+    this.#end.resolve();
     this.#current?.cancel();
     this.#current = undefined;
   }
@@ -87,6 +95,8 @@ export class RetryingStream implements ClientStream {
 
   protected finish(error: EtcdError | undefined): void {
     if (this.isEnded) return;
+    this.#attempts.describe(error);
+    if (error !== undefined && !(error instanceof ClosedError)) this.#end.reject(error);
     this.cancel();
     this.#listener.end(error);
   }

@@ -34,6 +34,8 @@ export interface WatchSubscriber {
   readonly bounds: Bounds;
   readonly settings: WatchSettings;
   readonly requireLeader: boolean;
+  /** Mirrors have their own streams, because a progress request waits for all watchers of its stream. */
+  readonly isMirror: boolean;
   /** Returns the revision at which a new watcher must start, or 0 for the one after its creation. */
   nextRevision(): number;
   /** Returns true while the reader is too far behind. A change must be reported with `WatchStream.updateFlow`. */
@@ -70,6 +72,7 @@ const sharedStreams = new WeakMap<Channel, Set<WatchStream>>();
 export class WatchStream {
   readonly #channel: Channel;
   readonly #requireLeader: boolean;
+  readonly #isForMirrors: boolean;
   readonly #stream: ClientStream;
   readonly #progress: ProgressRequests<WatchSubscriber>;
   /** The current watcher of each subscriber. */
@@ -85,9 +88,10 @@ export class WatchStream {
   /** The number of compacted watchers that a proxy may still have. The stream stays open until there is none. */
   #deadWatchers = 0;
 
-  private constructor(channel: Channel, { requireLeader, bounds }: WatchSubscriber) {
+  private constructor(channel: Channel, { requireLeader, isMirror, bounds }: WatchSubscriber) {
     this.#channel = channel;
     this.#requireLeader = requireLeader;
+    this.#isForMirrors = isMirror;
     const listener = {
       message: (bytes: Uint8Array): void => this.#onMessage(bytes),
       end: (error: EtcdError | undefined): void => {
@@ -117,12 +121,15 @@ export class WatchStream {
 
   /** Adds a subscriber to a stream at the channel's current endpoint, other than `except`, and returns that stream. */
   static subscribe(channel: Channel, subscriber: WatchSubscriber, except?: WatchStream): WatchStream {
-    const { requireLeader } = subscriber;
+    const { requireLeader, isMirror } = subscriber;
     const { key, rangeEnd } = subscriber.bounds;
     const canShare = channel.isRemote === true && key.length + rangeEnd.length <= SHARED_RANGE_BYTES_MAX;
     const streams = sharedStreams.get(channel) ?? new Set();
     const isSuitable = (stream: WatchStream): boolean =>
-      stream !== except && stream.#requireLeader === requireLeader && stream.isCurrent;
+      stream !== except &&
+      stream.#requireLeader === requireLeader &&
+      stream.#isForMirrors === isMirror &&
+      stream.isCurrent;
     const stream = (canShare ? [...streams].find(isSuitable) : undefined) ?? new WatchStream(channel, subscriber);
     if (canShare) sharedStreams.set(channel, streams.add(stream));
     stream.#create(subscriber, false);
@@ -174,8 +181,13 @@ export class WatchStream {
   /** Returns true if a new token may fix `error`. A stream's token is fixed, so it then accepts no more subscribers. */
   isLoginRefusal(error: EtcdError): boolean {
     if (this.#channel.isLoginRefusal?.(error, this.#stream) !== true) return false;
-    sharedStreams.get(this.#channel)?.delete(this);
+    this.retire();
     return true;
+  }
+
+  /** Makes the stream accept no more subscribers. */
+  retire(): void {
+    sharedStreams.get(this.#channel)?.delete(this);
   }
 
   /** Creates a watcher for the subscriber, and then cancels its previous one. */
@@ -296,7 +308,7 @@ export class WatchStream {
   /** Removes all subscribers and returns them. The stream accepts no more. */
   #close(): WatchSubscriber[] {
     const subscribers = [...this.#subscribers.keys()];
-    sharedStreams.get(this.#channel)?.delete(this);
+    this.retire();
     this.#subscribers.clear();
     this.#progress.clear();
     this.#liveness?.stop();

@@ -127,7 +127,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #readers: (() => void)[] = [];
 
   /** @internal */
-  constructor(channel: Channel, range: Range, options: WatchOptions, namespace = Namespace.ROOT) {
+  constructor(channel: Channel, range: Range, options: WatchOptions, namespace = Namespace.ROOT, isMirror = false) {
     checkOptions(options, WATCH_OPTIONS);
     const { key, rangeEnd } = namespace.toStoreBounds(parseWatchRange(range));
     // Copied, because the caller may reuse its arrays.
@@ -139,6 +139,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
       bounds: this.#bounds,
       settings: options,
       requireLeader: options.requireLeader ?? true,
+      isMirror,
       nextRevision: () => this.#nextRevision,
       isPaused: () => this.#isPaused,
       hasRef: () => this.#hasRef,
@@ -258,6 +259,24 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   endAtReconnect(): this {
     this.#endsAtReconnect = true;
     return this;
+  }
+
+  /**
+   * Keeps later watches off this watch's stream, which has stalled.
+   *
+   * @internal
+   */
+  retireStream(): void {
+    this.#stream?.retire();
+  }
+
+  /**
+   * Ends the watch with an error.
+   *
+   * @internal
+   */
+  fail(error: Error): void {
+    this.#finish(error);
   }
 
   /**

@@ -87,7 +87,8 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
   };
   // The retries of a proxy's client must pass through the proxy, whose channel adds them.
   const hasRetries = settings.isClosed !== undefined && context.proxy === undefined;
-  return createClient(hasRetries ? withRetries(channel, isClosed) : channel);
+  const isApplication = settings.interception !== undefined;
+  return createClient(hasRetries ? withRetries(channel, isClosed, isApplication) : channel);
 }
 
 function explainClose(cause: Error | undefined): ClosedError {

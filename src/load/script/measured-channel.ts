@@ -29,6 +29,8 @@ export class MeasuredChannel extends RemoteChannel {
   onWrite: (requestBytes: number) => void = () => {};
 
   override unary(method: Method, request: Uint8Array, options?: RequestOptions): Promise<Uint8Array> {
+    // The background checks of a mirror are not the work of an iteration.
+    if (options?.isInternal === true) return super.unary(method, request, options);
     if (method === Method.KvPut || method === Method.KvTxn) this.onWrite(request.length);
     const revokedId = method === Method.LeaseRevoke ? decode('etcdserverpb.LeaseRevokeRequest', request).ID : undefined;
     const startMs = performance.now();

@@ -41,6 +41,7 @@ async function start(first = frame(Settings, 0, 0, NONE), firstStreamId = 1) {
   const events: string[] = [];
   session.listener = {
     onGoaway: (code, lastId, text) => events.push(`goaway ${code} ${lastId} ${text}`),
+    onSettings: () => {},
     onClose: () => events.push('close'),
   };
   /** Delivers `chunks`, and returns the client's frames since the last call. */

@@ -11,10 +11,8 @@ const KEY_COUNT = 6;
 /** The check of a finished workload. */
 export type Verify = (history: History) => void;
 
-/** The last revision that a writer has seen acknowledged. */
-interface Acknowledged {
-  revision: number;
-}
+/** The revisions that a writer has seen acknowledged, oldest first. */
+export type Acknowledged = { readonly revision: number; readonly atMs: number }[];
 
 /** Changes the data, and in some runs compacts it. */
 export async function write(world: World, history: History, acknowledged: Acknowledged): Promise<void> {
@@ -27,7 +25,7 @@ export async function write(world: World, history: History, acknowledged: Acknow
       world.between(0, 2) === 0 ? { delete: key } : { put: key, value: `${count}` },
     );
     const result = await client.txn({ success }, { timeoutMs: 500 }).catch(() => undefined);
-    acknowledged.revision = result?.revision ?? acknowledged.revision;
+    if (result !== undefined) acknowledged.push({ revision: result.revision, atMs: world.clock.wallMs() });
     if (!compacts || count % 5 !== 4) continue;
     world.note('the store was compacted');
     history.compactedRevision = history.revision;
@@ -91,8 +89,10 @@ export async function mirror(world: World, client: EtcdClient, acknowledged: Ack
     }
     record();
   });
-  for (; world.isRunning; await world.pause(0, 5_000)) {
-    const { revision } = acknowledged;
+  for (; world.isRunning; await world.pause(0, 8_000)) {
+    const confirmed = acknowledged.findLast(({ atMs }) => atMs < map.confirmedAt)?.revision ?? 0;
+    world.expect('mirror', map.revision >= confirmed, () => `confirmedAt is later than the write of ${confirmed}`);
+    const revision = acknowledged.at(-1)?.revision ?? 0;
     await map.sync({ signal: NEVER });
     world.note('a mirror was synced');
     world.expect(

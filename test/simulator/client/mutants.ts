@@ -13,7 +13,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'const request = this.#take(response);',
     to: 'const request = this.#take({ watchId: [...this.#inFlight.keys()][0], isCanceled: true });',
     by: ['watches', 'locks', 'mirror', 'progress'],
-    seed: 1,
+    seed: 3,
   },
   'an anonymous watch response goes to the oldest request': {
     file: '../client/watch/creates',
@@ -48,7 +48,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'retryTransient(clockOf(channel), method, policy,',
     to: 'retryTransient(clockOf(channel), method, { ...policy, limitMs: 0 },',
     by: ['locks', 'keys'],
-    seed: 19,
+    seed: 20,
   },
   'a failed call leaves its key': {
     file: '../client/recipes/queue-keys',
@@ -62,7 +62,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'if (leftMs <= 0)',
     to: 'if (true)',
     by: ['keys', 'progress'],
-    seed: 228,
+    seed: 397,
   },
   'a waiter becomes the owner when its predecessor leaves': {
     file: '../client/recipes/queue',
@@ -93,11 +93,11 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     seed: 1,
   },
   'a mirror is in sync once it has the last put': {
-    file: '../client/recipes/mirror',
-    from: ' && this.#pairs.size === count',
+    file: '../client/recipes/mirror-follower',
+    from: ' && this.pairs.size === summary.count',
     to: '',
     by: ['mirror'],
-    seed: 37,
+    seed: 81,
   },
   'a failed login hides that there was no connection': {
     file: '../client/remote/call',
@@ -113,13 +113,6 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     by: ['calls'],
     seed: 6,
   },
-  'timeouts close the oldest connection': {
-    file: '../client/remote/endpoint',
-    from: 'this.#use(...oldest)',
-    to: 'oldest[0].destroy()',
-    by: ['calls'],
-    seed: 13,
-  },
   'a range stream is not retried': {
     file: '../client/retry/policy',
     from: 'Method.KvRangeStream,',
@@ -132,7 +125,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'this.#rest === rest ?',
     to: 'true ?',
     by: ['ranges'],
-    seed: 11,
+    seed: 16,
   },
   'a range stream continues at the latest revision': {
     file: '../client/kv/range-stream',
@@ -156,10 +149,10 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     seed: 15,
   },
   'a mirror trusts its map after a reconnect': {
-    file: '../client/recipes/mirror',
-    from: 'watch.endAtReconnect()',
-    to: 'watch',
+    file: '../client/recipes/mirror-follower',
+    from: 'await this.#verify(policy)',
+    to: 'this.pairs',
     by: ['mirror'],
-    seed: 140,
+    seed: 143,
   },
 };

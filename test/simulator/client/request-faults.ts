@@ -4,6 +4,7 @@ import { errorFromCode } from '../../../src/client/errors.js';
 import { type Clock, sleep } from '../../../src/runtime/clock.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
+import { encode } from '../../../src/wire/schema.js';
 
 /** The key whose puts and reads take `SLOW_RESPONSE_MS`. */
 export const SLOW_KEY = 'slow-key';
@@ -34,6 +35,15 @@ export function withRequestFaults(server: Channel, clock: Clock, nextChunkFault:
       const stream = server.stream(method, faulty, options);
       return stream;
     },
+  };
+}
+
+/** Makes `server` report an etcd version. */
+export function withVersion(server: Channel, version: string): Channel {
+  const status = encode('etcdserverpb.StatusResponse', { version });
+  return {
+    ...server,
+    unary: (method, request) => (method === Method.Status ? Promise.resolve(status) : server.unary(method, request)),
   };
 }
 

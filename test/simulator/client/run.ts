@@ -21,7 +21,7 @@
 import { nextRound, sleep } from '../../../src/runtime/clock.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
 import { callWrongEndpoints, mixDeadlines, readSlowly, scan, writeTable } from './call-workload.js';
-import { DATA, increment, mirror, type Verify, watch, write } from './data-workload.js';
+import { type Acknowledged, DATA, increment, mirror, type Verify, watch, write } from './data-workload.js';
 import { injectFaults } from './faults.js';
 import { History } from './history.js';
 import { checkQueues, holdLeases, observe, QUEUES, takeTurns } from './lock-workload.js';
@@ -97,7 +97,7 @@ async function changeTable(world: World): Promise<void> {
 async function runWorkloads(world: World, faults: () => Promise<void>): Promise<void> {
   const history = new History(world);
   const readers = new AbortController();
-  const acknowledged = { revision: 0 };
+  const acknowledged: Acknowledged = [];
   const repeat = <Value>(work: () => Promise<Value>): Promise<Value>[] =>
     Array.from({ length: world.between(1, world.pick([2, 4, 6, 20])) }, () => world.spawn(work()));
   const startWork = ({ client, name }: Application): Promise<Verify>[] => [

@@ -2,7 +2,10 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';
 import type { Channel } from '../../../src/client/channel.js';
+import { errorFromCode } from '../../../src/client/errors.js';
+import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
+import { decode } from '../../../src/wire/schema.js';
 import type { SimulatedNetwork } from './network.js';
 import { runScenario } from './run.js';
 import type { World } from './world.js';
@@ -18,6 +21,35 @@ export function wrapServers({ links }: SimulatedNetwork, wrap: (server: Channel)
     const { server } = link;
     link.server = token => ({ ...server(token), ...wrap(server(token)) });
   }
+}
+
+/** Makes the servers fail the health checks that precede a timeout, as members without a quorum do. */
+export function failHealthChecks(network: SimulatedNetwork): void {
+  wrapServers(network, server => ({
+    unary: (method, request) =>
+      isHealthCheck(request) ? Promise.reject(errorFromCode(EtcdErrorCode.NoLeader)) : server.unary(method, request),
+  }));
+}
+
+export function isHealthCheck(request: Uint8Array): boolean {
+  return Buffer.from(request).includes('health');
+}
+
+/** Records the Range requests and the range streams that reach the servers of a client. */
+export function recordReads(network: SimulatedNetwork) {
+  const reads = { keys: 0, ranges: 0, streams: 0 };
+  wrapServers(network, server => ({
+    unary(method, request) {
+      if (method === Method.KvRange)
+        reads[decode('etcdserverpb.RangeRequest', request).range_end.length > 0 ? 'ranges' : 'keys'] += 1;
+      return server.unary(method, request);
+    },
+    stream(method, listener, options) {
+      if (method === Method.KvRangeStream) reads.streams += 1;
+      return server.stream(method, listener, options);
+    },
+  }));
+  return reads;
 }
 
 /** Ends the connections of a client and refuses new ones. Returns the function that accepts them again. */

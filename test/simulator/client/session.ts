@@ -22,6 +22,7 @@ export class SimulatedSession implements Session, LinkConnection {
   bytesRead = 0;
   acceptsRequests = true;
   isClosed = false;
+  readonly streamsMax = Number.POSITIVE_INFINITY;
   readonly link: Link;
   readonly toServer: Pipe;
   /** The streams that are open at the client. */

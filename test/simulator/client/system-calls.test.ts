@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict';
 import { EtcdError, GrpcCode } from '../../../src/client/client.js';
 import { errorFromCode } from '../../../src/client/errors.js';
-import { Balancer } from '../../../src/client/remote/balancer.js';
 import { sleep } from '../../../src/runtime/clock.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { SLOW_KEY } from './request-faults.js';
-import { collect, disconnect, scenario, wrapServers } from './scripted.js';
+import { collect, disconnect, failHealthChecks, scenario, wrapServers } from './scripted.js';
 import { NEVER } from './world.js';
 
 scenario(
@@ -46,6 +45,7 @@ scenario('a call that times out after a slow login keeps its connection', async 
   await world.pause(10_000);
   const connections = collect(t, 'connected');
   network.links[0]!.delayMs = 500;
+  failHealthChecks(network);
   await assert.rejects(client.get('a', { timeoutMs: 2_500 }), { code: GrpcCode.DeadlineExceeded });
   await client.get('a', { timeoutMs: 1_500 });
   assert.deepEqual(connections, []);
@@ -61,6 +61,7 @@ scenario('a call that times out after a slow failure at another server replaces 
       throw errorFromCode(EtcdErrorCode.LeaderChanged);
     },
   }));
+  failHealthChecks(network);
   await assert.rejects(client.get(SLOW_KEY, { timeoutMs: 800 }), { code: GrpcCode.DeadlineExceeded });
   assert.equal(requests, 2);
   const connections = collect(t, 'connected');
@@ -71,6 +72,7 @@ scenario('a call that times out after a slow failure at another server replaces 
 scenario('timeouts fail no other call, and keep a bounded number of connections open', async world => {
   const { client, network } = world.connect({ endpoints: '10.0.0.1' });
   const { connections } = network.links[0]!;
+  failHealthChecks(network);
   const puts: Promise<unknown>[] = [];
   for (let count = 0; count < 40; count++) {
     puts.push(client.put(SLOW_KEY, ''));
@@ -176,16 +178,6 @@ scenario('a call without a connection reports the error of the socket', async wo
   const { client, network } = world.connect();
   disconnect(network);
   await assert.rejects(client.get('a'), { code: GrpcCode.Unavailable, message: /connection refused/ });
-});
-
-scenario('a round of the endpoints that a failover interrupts does not fail, even at its deadline', async world => {
-  const { network } = world.connect();
-  network.links[0]!.isFrozen = true;
-  const balancer = new Balancer({ endpoints: '10.0.0.1,10.0.0.2' }, network);
-  const round = balancer.connect(network.clock.nowMs(), NEVER);
-  balancer.failOver(balancer.epoch, 'no-connection', true);
-  await assert.doesNotReject(round);
-  balancer.close();
 });
 
 scenario('a call succeeds if each handshake takes less than connectTimeoutMs', async world => {

@@ -86,9 +86,12 @@ scenario('a stream fails if its retries make no progress', async world => {
   await assert.rejects(listValues(client.stream(TABLE)), { code: GrpcCode.Unavailable });
 });
 
-scenario('an export leaves a server whose stream stalls', async (world, t) => {
-  const failovers = collect(t, 'failover');
-  const { client } = await prepare(world, 'stall', undefined, 'stall');
-  assert.equal((await exportKeys(client)).exported, TABLE_KEYS.length);
-  assert.equal(failovers.length, 2);
-});
+scenario(
+  'an export repeats a stream that stalls, and leaves a server that stalls after its first keys',
+  async (world, t) => {
+    const failovers = collect(t, 'failover');
+    const { client } = await prepare(world, 'stall', undefined, 'stall');
+    assert.equal((await exportKeys(client)).exported, TABLE_KEYS.length);
+    assert.equal(failovers.length, 1);
+  },
+);

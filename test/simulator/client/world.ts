@@ -17,7 +17,7 @@ import { decode, encode, type MessageInput } from '../../../src/wire/schema.js';
 import { EventCounts } from '../../support/required-events.js';
 import { behindGrpcProxy } from './grpc-proxy.js';
 import { SimulatedNetwork, TOPOLOGIES } from './network.js';
-import { type ChunkFault, withLateWatches, withRequestFaults } from './request-faults.js';
+import { type ChunkFault, withLateWatches, withRequestFaults, withVersion } from './request-faults.js';
 import { CREDENTIALS, checkingToken } from './tokens.js';
 
 /** The promises that a run checks. A failure names one of them. */
@@ -149,7 +149,8 @@ export class World {
       return (token: string) => {
         const checked = tokenTtlMs === undefined ? member : checkingToken(member, clock, tokenTtlMs, token);
         const server = hasLateWatches ? withLateWatches(checked, clock) : checked;
-        return proxy === 'no proxy' ? server : behindGrpcProxy(server, clock, prng, proxy === 'an old proxy');
+        if (proxy === 'an old proxy') return behindGrpcProxy(withVersion(server, '3.4.23'), clock, prng, true);
+        return proxy === 'no proxy' ? server : behindGrpcProxy(server, clock, prng, false);
       };
     });
     const network = new SimulatedNetwork(clock, prng, servers);
