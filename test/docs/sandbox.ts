@@ -69,7 +69,7 @@ export class Sandbox {
   /** Creates a sandbox for the manual in `root`. It is removed when this process exits. */
   static async open(root = packageRoot): Promise<Sandbox> {
     const sandbox = new Sandbox(temporaryDirectory());
-    await installPackage(sandbox.#project, 'module', ['@types', 'etcd3', 'pino', 'prom-client']);
+    await installPackage(sandbox.#project, 'module', ['@opentelemetry', '@types', 'etcd3', 'pino', 'prom-client']);
     const filter = (path: string): boolean => basename(path) !== 'node_modules';
     cpSync(join(root, 'examples'), sandbox.examples, { recursive: true, filter });
     sandbox.#makePrograms();
