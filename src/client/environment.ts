@@ -37,9 +37,14 @@ export function parseCredentials(user: string, password: string | undefined): Cr
   return colon === -1 ? undefined : { username: user.slice(0, colon), password: user.slice(colon + 1) };
 }
 
+/** Returns false for a token that cannot be the value of an HTTP header. */
+export function isValidToken(token: string): boolean {
+  return !/[^ -~]/.test(token);
+}
+
 function readLogin(environment: NodeJS.ProcessEnv): Credentials | { authToken: string } | undefined {
   const { ETCDCTL_AUTH_JWT_TOKEN: authToken, ETCDCTL_USER: user, ETCDCTL_PASSWORD: password } = environment;
-  if (/[^ -~]/.test(authToken ?? ''))
+  if (!isValidToken(authToken ?? ''))
     throw invalidOption('ETCDCTL_AUTH_JWT_TOKEN must be printable ASCII; set it to the token as it was issued');
   if (authToken) return { authToken };
   if (!user) return undefined;

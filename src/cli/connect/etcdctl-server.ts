@@ -1,6 +1,7 @@
 /** etcdctl's global flags for the connection, for the subcommands that etcdctl has too. */
 import { invalidOption } from '../../base/start-error.js';
 import type { InternalConnectOptions } from '../../client/connect-options.js';
+import { isValidToken } from '../../client/environment.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { reportWait } from '../terminal/waiting.js';
 import { prepareServer } from './prepare-server.js';
@@ -44,7 +45,7 @@ export async function findEtcdctlServer(
 ): Promise<Server & InternalConnectOptions> {
   const { 'dial-timeout': dialMs, 'command-timeout': commandMs, 'discovery-srv': domain } = values;
   const authToken = values['auth-jwt-token'] || undefined;
-  if (/[^ -~]/.test(authToken ?? ''))
+  if (!isValidToken(authToken ?? ''))
     throw invalidOption('--auth-jwt-token must be printable ASCII; pass the token as it was issued');
   if (domain && values.endpoints !== undefined)
     throw invalidOption('--discovery-srv and --endpoints both name the cluster; use one of them');

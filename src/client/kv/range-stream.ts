@@ -10,7 +10,7 @@
  * Invariant: the revision is known before the first key is yielded. kvorum reports it in the first message of a stream.
  * etcd reports it only in the last, so there a Range call reads the first page, and the stream follows at its revision.
  */
-import { cloneBytes, equalBytes, successorKey } from '../../base/bytes.js';
+import { cloneBytes, successorKey } from '../../base/bytes.js';
 import { sleep } from '../../runtime/clock.js';
 import { optionRules } from '../../runtime/option-rules.js';
 import { Method } from '../../wire/methods.js';
@@ -28,6 +28,7 @@ import { decodeChunk, mayLackRangeStream, readRangeChunks } from './range-chunks
 import { containsKey, copyRange, parseRange, type Range } from './ranges.js';
 import { encodeRange, FLAG, type GetSettings, LIMIT, REVISION } from './requests.js';
 import { decodeRangeResult, type KeyValue } from './results.js';
+import { isSameWrite, type Write } from './same-write.js';
 
 /** The options of `client.stream()`. */
 export interface RangeStreamOptions extends GetSettings, CallOptions {
@@ -111,7 +112,7 @@ class RangeReader {
   /** 0 until it is known. */
   #revision: number;
   /** A copy of the last pair that was yielded. */
-  #last: Pick<KeyValue, 'keyBytes' | 'valueBytes' | 'modRevision'> | undefined;
+  #last: Write | undefined;
   #hasFailed = false;
   #pages: Pages | undefined;
 
@@ -205,11 +206,7 @@ class RangeReader {
   /** Returns the new pairs of a request's first response. Throws CompactedError if the repeated pair has changed. */
   #skipLastPair(kvs: readonly KeyValue[]): readonly KeyValue[] {
     if (this.#last === undefined) return kvs;
-    const { keyBytes, valueBytes, modRevision } = this.#last;
-    const [kv] = kvs;
-    const isSame =
-      kv?.modRevision === modRevision && equalBytes(kv.keyBytes, keyBytes) && equalBytes(kv.valueBytes, valueBytes);
-    if (!isSame) throw new CompactedError(0);
+    if (!isSameWrite(this.#last, kvs[0])) throw new CompactedError(0);
     return kvs.slice(1);
   }
 

@@ -1,6 +1,6 @@
 /** Leader election, built on the same queue as locks (queue.ts). */
 
-import { cloneBytes, compareBytes } from '../../base/bytes.js';
+import { cloneBytes } from '../../base/bytes.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { CALL_OPTIONS, checkOptions } from '../arguments.js';
 import { runCall, setCallerStack } from '../call.js';
@@ -8,6 +8,7 @@ import { callsOf } from '../calls-in-flight.js';
 import { type CallOptions, clockOf, EtcdError } from '../channel.js';
 import { type Bytes, toBytes } from '../kv/ranges.js';
 import { KeyValue, type ResponseHeader, toLocalKv } from '../kv/results.js';
+import { isSameWrite } from '../kv/same-write.js';
 import { readLimits, retryLimits } from '../retry/steps.js';
 import { orAborted, Scope } from '../scope.js';
 import { Watch } from '../watch/watch.js';
@@ -216,11 +217,6 @@ export async function* observeLeader(
       watch?.cancel();
     }
   }
-}
-
-function isSameWrite(kv: KeyValue, other: KeyValue | undefined): boolean {
-  if (kv.modRevision !== other?.modRevision) return false;
-  return compareBytes(kv.keyBytes, other.keyBytes) === 0 && compareBytes(kv.valueBytes, other.valueBytes) === 0;
 }
 
 /** Waits for the first candidate of an election that had none at `revision`. */

@@ -23,11 +23,12 @@ import type { Namespace } from '../kv/namespace.js';
 import { streamRange } from '../kv/range-stream.js';
 import type { Range } from '../kv/ranges.js';
 import type { KeyValue } from '../kv/results.js';
+import { isSameWrite } from '../kv/same-write.js';
 import { type RetryPolicy, retryTransient } from '../retry/steps.js';
 import { orAborted, Scope } from '../scope.js';
 import { Watch, type WatchBatch } from '../watch/watch.js';
 import { KeyMap } from './key-map.js';
-import { isSamePut, MirrorReads } from './mirror-reads.js';
+import { MirrorReads } from './mirror-reads.js';
 
 /** The change of one key. A deleted key has no `current`, and a new one no `previous`. */
 export interface KeyChange {
@@ -333,7 +334,7 @@ function listChanges(before: KeyMap, after: KeyMap): KeyChange[] {
   }
   for (const current of after.sorted()) {
     const previous = before.get(current.keyBytes);
-    if (!isSamePut(current, previous)) changes.push({ keyBytes: current.keyBytes, current, previous });
+    if (!isSameWrite(current, previous)) changes.push({ keyBytes: current.keyBytes, current, previous });
   }
   return changes;
 }

@@ -4,7 +4,7 @@
  * A summary is the range's number of keys and its last put. A map that has that put has all keys of the range with their
  * values. If it also has no more keys, it equals the range.
  */
-import { equalBytes } from '../../base/bytes.js';
+
 import { Method } from '../../wire/methods.js';
 import { decodeStatus } from '../admin/members.js';
 import { encodeEmpty } from '../call.js';
@@ -12,7 +12,8 @@ import { type Channel, EtcdError } from '../channel.js';
 import { readInternally, readRange } from '../kv/internal-read.js';
 import type { Namespace } from '../kv/namespace.js';
 import { copyRange, parseWatchRange, type Range } from '../kv/ranges.js';
-import type { KeyValue, RangeResult } from '../kv/results.js';
+import type { RangeResult } from '../kv/results.js';
+import { isSameWrite } from '../kv/same-write.js';
 import type { RequestOptions } from '../retry/attempts.js';
 import { isTransient } from '../retry/failure.js';
 import type { KeyMap } from './key-map.js';
@@ -77,7 +78,7 @@ export class MirrorReads {
       { revision },
       options,
     );
-    return kvs.every(kv => isSamePut(kv, pairs.get(kv.keyBytes)));
+    return kvs.every(kv => isSameWrite(kv, pairs.get(kv.keyBytes)));
   }
 
   /** Returns true if the server responds to a progress request only after the watch has caught up. */
@@ -93,9 +94,4 @@ export class MirrorReads {
       return error instanceof EtcdError && error.message.endsWith('permission denied');
     }
   }
-}
-
-/** Compares the values too, because revisions repeat after a restore. */
-export function isSamePut(kv: KeyValue, other: KeyValue | undefined): boolean {
-  return kv.modRevision === other?.modRevision && equalBytes(kv.valueBytes, other.valueBytes);
 }

@@ -1,4 +1,4 @@
-/** Retries idempotent steps during an outage. The channel's own retries end with one attempt; these go on. */
+/** Retries idempotent steps during an outage. The channel retries only within the timeout of one attempt. */
 import { type Clock, sleep, TIMER_MS_MAX } from '../../runtime/clock.js';
 import type { Method } from '../../wire/methods.js';
 import { type CallOptions, type Channel, EtcdError } from '../channel.js';

@@ -136,7 +136,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
   },
   'a range stream continues in a restored store': {
     file: '../client/kv/range-stream',
-    from: 'if (!isSame)',
+    from: 'if (!isSameWrite(this.#last, kvs[0]))',
     to: 'if (false)',
     by: ['ranges'],
     seed: 10,
