@@ -71,6 +71,8 @@ export interface InternalConnectOptions extends ConnectOptions {
   /** The endpoints at which the client logs in if its own member is a learner, which serves no logins. */
   readonly loginEndpoints?: readonly string[] | undefined;
   readonly messageLimits?: MessageLimits | undefined;
+  /** Ends the retries after `connectTimeoutMs` even if the call has time left, so that its error is the server's. */
+  readonly failsEarly?: boolean;
 }
 
 /**
@@ -120,6 +122,7 @@ const CONNECT_OPTIONS = optionRules<InternalConnectOptions>({
   authToken: UNCHECKED,
   loginEndpoints: UNCHECKED,
   messageLimits: UNCHECKED,
+  failsEarly: UNCHECKED,
 });
 
 const TLS_OPTIONS = optionRules<TlsOptions & { files: unknown }>({

@@ -30,5 +30,5 @@ export function connect(options: ConnectOptions = readConnectOptions(process.env
  * @internal
  */
 export function connectInternally(options: ConnectOptions): EtcdClient {
-  return new EtcdClient(new RemoteChannel(options, { ...nodeNetwork, isInternal: true }));
+  return new EtcdClient(new RemoteChannel({ ...options, failsEarly: true }, { ...nodeNetwork, isInternal: true }));
 }

@@ -16,7 +16,7 @@ export class ReportingChannel extends RemoteChannel {
 
   /** Throws TypeError for an invalid option. Rules and traces do not see the requests of an internal channel. */
   constructor(options: ConnectOptions, isInternal = false) {
-    super(options, { ...nodeNetwork, isInternal });
+    super({ ...options, failsEarly: true }, { ...nodeNetwork, isInternal });
     this.#endpoints = endpointsOf(options).map(shortenEndpoint).join(' or ');
   }
 

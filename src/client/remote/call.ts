@@ -31,6 +31,7 @@ export interface RemoteContext {
   readonly balancer: Balancer;
   readonly queue: CallQueue;
   readonly healthChecks: HealthChecks;
+  readonly failsEarly: boolean;
   readonly isTraced: boolean;
   /** Undefined if calls have no token. */
   readonly login: Login | undefined;
@@ -188,10 +189,10 @@ export class RemoteCall extends Attempts {
   }
 
   protected override timeLeftMs({ reason }: Failure): number {
-    const { balancer } = this.#context;
+    const { balancer, failsEarly } = this.#context;
     // A wrong endpoint must end in its own error, and not in a timeout.
     const mayBeWrongEndpoint = reason === 'wrong-member' || !balancer.hasEverConnected;
-    if (Number.isFinite(this.#deadlineMs) && !mayBeWrongEndpoint) return Number.POSITIVE_INFINITY;
+    if (Number.isFinite(this.#deadlineMs) && !mayBeWrongEndpoint && !failsEarly) return Number.POSITIVE_INFINITY;
     return this.#retryStartMs + balancer.connectTimeoutMs - this.clock.nowMs();
   }
 
