@@ -26,7 +26,7 @@ var (
 	endpoints = strings.Split(os.Getenv("KVORUM_ENDPOINTS"), ",")
 
 	// Even a buggy variant retries this, or a slow start would leave the drill nothing to test.
-	errNotRegistered = errors.New("the registration has failed")
+	errNotStarted = errors.New("the step has not started")
 )
 
 func main() {
@@ -57,7 +57,7 @@ func repeat(client *clientv3.Client, step func(*clientv3.Client) error, givesUp 
 	for {
 		err := step(client)
 		log.Print(err)
-		if givesUp && !errors.Is(err, errNotRegistered) {
+		if givesUp && !errors.Is(err, errNotStarted) {
 			return
 		}
 		time.Sleep(retryDelay)
@@ -87,10 +87,10 @@ func register(client *clientv3.Client) error {
 	defer cancel()
 	lease, err := client.Grant(ctx, 5)
 	if err != nil {
-		return errors.Join(errNotRegistered, err)
+		return errors.Join(errNotStarted, err)
 	}
 	if _, err = client.Put(ctx, fmt.Sprintf("services/api/%x", lease.ID), "up", clientv3.WithLease(lease.ID)); err != nil {
-		return errors.Join(errNotRegistered, err)
+		return errors.Join(errNotStarted, err)
 	}
 	if bug == "restart" {
 		return renewUntilError(client, lease.ID)
@@ -123,7 +123,7 @@ func follow(client *clientv3.Client) error {
 	defer cancel()
 	revision, err := read(client)
 	if err != nil {
-		return err
+		return errors.Join(errNotStarted, err)
 	}
 	if bug != "isolate-member" {
 		ctx = clientv3.WithRequireLeader(ctx)
