@@ -40,6 +40,37 @@ export function isGrantable(key: Uint8Array, rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 0 || isOpenEnded(rangeEnd) || compareBytes(key, rangeEnd) < 0;
 }
 
+/** Returns the first key after all keys that start with `prefix`, or a zero byte (no upper bound) if there is none. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
+  for (let last = prefix.length - 1; last >= 0; last--) {
+    const byte = prefix[last] as number;
+    if (byte === 0xff) continue;
+    // Copy explicitly: `slice` on a Buffer would return a view of the caller's bytes.
+    const end = Uint8Array.from(prefix.subarray(0, last + 1));
+    end[last] = byte + 1;
+    return end;
+  }
+  return ZERO;
+}
+
+/** Two ranges share a key if both contain the greater of their first keys. */
+export function overlaps(left: KeySpan, right: KeySpan): boolean {
+  const first = compareBytes(left.key, right.key) > 0 ? left.key : right.key;
+  return endsAfter(left, first) && endsAfter(right, first);
+}
+
+/** Returns whether `outer` has every key of `inner`. */
+export function covers(outer: KeySpan, inner: KeySpan): boolean {
+  if (compareBytes(outer.key, inner.key) > 0) return false;
+  if (inner.rangeEnd.length === 0 || isOpenEnded(outer.rangeEnd)) return endsAfter(outer, inner.key);
+  return !isOpenEnded(inner.rangeEnd) && compareBytes(outer.rangeEnd, inner.rangeEnd) >= 0;
+}
+
+function endsAfter({ key, rangeEnd }: KeySpan, other: Uint8Array): boolean {
+  if (rangeEnd.length === 0) return compareBytes(key, other) >= 0;
+  return isOpenEnded(rangeEnd) || compareBytes(rangeEnd, other) > 0;
+}
+
 export class KeyRanges {
   readonly #starts: readonly Uint8Array[];
   readonly #ends: readonly End[];

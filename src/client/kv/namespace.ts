@@ -8,7 +8,8 @@
  * therefore use the streams of its parent.
  */
 import { concatBytes, EMPTY_BYTES, equalBytes, isOpenEnded } from '../../base/bytes.js';
-import { type Bounds, prefixEnd } from './ranges.js';
+import { prefixEnd } from '../../base/key-ranges.js';
+import type { Bounds } from './ranges.js';
 
 export class Namespace {
   /** The entire store. */

@@ -7,6 +7,7 @@
  *   { from: 'a' }             all keys >= a                range_end is one zero byte
  */
 import { cloneBytes, compareBytes, EMPTY_BYTES, isOpenEnded, utf8Encode } from '../../base/bytes.js';
+import { prefixEnd } from '../../base/key-ranges.js';
 import { optionRules } from '../../runtime/option-rules.js';
 import { BYTES, type Bytes, isBytes, isRecord, mustBe, UNCHECKED } from '../../runtime/value-rules.js';
 import { checkArgument, checkProperties, invalidArgument } from '../arguments.js';
@@ -79,17 +80,4 @@ export function containsKey({ key: first, rangeEnd }: Bounds, key: Uint8Array): 
   const order = compareBytes(key, first);
   if (rangeEnd.length === 0) return order === 0;
   return order >= 0 && (isOpenEnded(rangeEnd) || compareBytes(key, rangeEnd) < 0);
-}
-
-/** Returns the first key after all keys that start with `prefix`, or a zero byte (no upper bound) if there is none. */
-export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  for (let last = prefix.length - 1; last >= 0; last--) {
-    const byte = prefix[last] as number;
-    if (byte === 0xff) continue;
-    // Copy explicitly: `slice` on a Buffer would return a view of the caller's bytes.
-    const end = Uint8Array.from(prefix.subarray(0, last + 1));
-    end[last] = byte + 1;
-    return end;
-  }
-  return ZERO;
 }

@@ -12,7 +12,7 @@ import { ClosedError } from '../../client/client.js';
 import type { RequestOptions } from '../../client/retry/attempts.js';
 import { type Clock, defer } from '../../runtime/clock.js';
 import { holdProcess, keepAliveUntil, releaseProcess } from '../../runtime/hold-process.js';
-import { GrpcCode } from '../../wire/errors.js';
+import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { type Method, type MethodInfo, MethodKind, methodByNumber } from '../../wire/methods.js';
 import {
   INTERNAL_METADATA,
@@ -233,7 +233,8 @@ class LocalCall implements UncountedCall, ClientStream {
   #abort(reason: CancelReason, error: Error | undefined): void {
     // Proxies and recipes pass their timeout as a signal.
     const isTimeout = error instanceof EtcdError && error.code === GrpcCode.DeadlineExceeded;
-    if (this.#finish(isTimeout ? GrpcCode.DeadlineExceeded : GrpcCode.Canceled, error)) this.listener.cancel(reason);
+    const status = isTimeout ? etcdError(EtcdErrorCode.ContextDeadlineExceeded) : undefined;
+    if (this.#finish(status?.grpcCode ?? GrpcCode.Canceled, error)) this.listener.cancel(reason, status);
   }
 
   /** Returns false if the call had ended before. */

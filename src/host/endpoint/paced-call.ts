@@ -7,7 +7,7 @@
  * The queue is bounded: the member gets no credit until it is empty, and limits the large responses that are unread.
  */
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.js';
-import { GrpcCode } from '../../wire/errors.js';
+import { type ErrorStatus, GrpcCode } from '../../wire/errors.js';
 import { type Call, type CallListener, type CancelReason, NOOP_LISTENER, type Service } from '../grpc/call.js';
 import { InnerCall, type Responder } from '../intercept/inner-call.js';
 
@@ -40,9 +40,9 @@ export class PacedCall implements CallListener, Responder {
     this.#inner.halfClose();
   }
 
-  cancel(reason: CancelReason): void {
+  cancel(reason: CancelReason, status?: ErrorStatus): void {
     this.#queue.length = 0;
-    this.#inner.cancel(reason);
+    this.#inner.cancel(reason, status);
   }
 
   drain(): void {

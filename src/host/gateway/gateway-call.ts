@@ -20,7 +20,7 @@
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.js';
 import { TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { GrpcCode } from '../../wire/errors.js';
+import { type ErrorStatus, GrpcCode } from '../../wire/errors.js';
 import { type MethodInfo, MethodKind } from '../../wire/methods.js';
 import type { Call, CallListener, CancelReason, Metadata, Peer, Service } from '../grpc/call.js';
 import { BODY_TIMEOUT_MS, type BodyListener, type Exchange, type HeaderPair, UNSENT_BYTES_MAX } from './exchange.js';
@@ -341,11 +341,11 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   }
 
   /** Ends the call with an error that does not come from its service. */
-  #fail(code: number, text: string, reason: CancelReason): void {
+  #fail(code: GrpcCode, text: string, reason: CancelReason): void {
     if (this.#state !== CallState.Running) return;
     this.#state = CallState.Canceled; // first, because sending may end the exchange and call back here
     this.#respond(code, text);
-    this.#notifyCanceled(reason);
+    this.#notifyCanceled(reason, { grpcCode: code, message: text });
   }
 
   #cancel(reason: CancelReason): void {
@@ -354,9 +354,9 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
     this.#notifyCanceled(reason);
   }
 
-  #notifyCanceled(reason: CancelReason): void {
+  #notifyCanceled(reason: CancelReason, status?: ErrorStatus): void {
     this.#settle();
-    if (this.#opened) this.#listener?.cancel(reason);
+    if (this.#opened) this.#listener?.cancel(reason, status);
     else this.#exchange.release();
   }
 

@@ -16,6 +16,7 @@ import type { Duplex } from 'node:stream';
 import { DISCARD_BYTES_MAX, REQUEST_HEAD_BYTES_MAX } from '../../http2/limits.js';
 import { ThrottledSocket } from '../../http2/throttled-socket.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { isDestroyedHere } from '../../runtime/socket-state.js';
 import type { Peer } from '../grpc/call.js';
 import { identifyClient } from '../grpc/proxy-ports.js';
 import { peerCommonName } from '../tls/peer-certificate.js';
@@ -121,7 +122,7 @@ export function socketOf(stream: Duplex): Socket {
 /** The client at the other end of a socket. */
 export function peerOf(socket: Socket): Peer {
   const { address, port, proxy } = identifyClient(socket);
-  return { address, port, commonName: peerCommonName(socket), proxy };
+  return { address, port, commonName: peerCommonName(socket), proxy, isBroken: () => isDestroyedHere(socket) };
 }
 
 /** Puts a request back on its detached connection without its Upgrade, so that a server can read it again. */

@@ -10,7 +10,7 @@
  * connection's concurrent calls. A client that opens and resets calls can thus cause no more work than one that waits.
  */
 import { escapeBytes } from '../../base/escape.js';
-import { type EtcdErrorCode, etcdError } from '../../wire/errors.js';
+import { type ErrorStatus, type EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { CLIENT_NAME_BYTES_MAX, CLIENT_NAME_METADATA, PROMPT_RENEWALS_METADATA } from '../../wire/request-hints.js';
 import type { UndeliveredRevisions } from '../../wire/watch.js';
 
@@ -91,6 +91,8 @@ export interface Peer extends PeerAddress {
   readonly local?: LocalPeer;
   /** Closes the client's connection at once, as a network failure would. Absent if it has none. */
   readonly disconnect?: () => void;
+  /** Returns whether the server's side has ended the connection, in any protocol. Absent if the client has none. */
+  readonly isBroken?: () => boolean;
   /**
    * Returns `closed` if the client has ended its gRPC connection, and `broken` if the server or a proxy has. Absent for
    * other clients: one that uses HTTP closes idle connections.
@@ -136,8 +138,11 @@ export interface CallListener {
   message(bytes: Uint8Array): void;
   /** The client has sent its last message. */
   halfClose(): void;
-  /** The call was canceled. Called at most once, and no other callback follows. */
-  cancel(reason: CancelReason): void;
+  /**
+   * The call was canceled. Called at most once, and no other callback follows. `status` is the error that the client has
+   * received in place of the service's response, if any.
+   */
+  cancel(reason: CancelReason, status?: ErrorStatus): void;
   /** Called after a `sendMessage` that returned false, when most of the queued data has been sent. */
   drain?(): void;
 }

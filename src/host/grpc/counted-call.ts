@@ -74,9 +74,9 @@ class CountedCall implements Call {
         listener.message(bytes);
       },
       halfClose: () => listener.halfClose(),
-      cancel: reason => {
+      cancel: (reason, status) => {
         this.#end(cancelCode(reason));
-        listener.cancel(reason);
+        listener.cancel(reason, status);
       },
       ...(drain === undefined ? {} : { drain: () => drain.call(listener) }),
     };

@@ -2,7 +2,7 @@
  * A call that cannot be opened yet, because its token is being verified, the member is not ready, an election is in
  * progress, or an incident keeps the clients out. The client's messages are buffered until then.
  */
-import { EtcdErrorCode } from '../../wire/errors.js';
+import { type ErrorStatus, EtcdErrorCode } from '../../wire/errors.js';
 import { type Call, type CallListener, type CancelReason, failCall } from './call.js';
 
 /**
@@ -52,8 +52,8 @@ class DeferredCall<Principal> implements CallListener {
     else this.#halfClosed = true;
   }
 
-  cancel(reason: CancelReason): void {
-    if (this.#listener !== undefined) return this.#listener.cancel(reason);
+  cancel(reason: CancelReason, status?: ErrorStatus): void {
+    if (this.#listener !== undefined) return this.#listener.cancel(reason, status);
     // The client is gone, but ending the call tells the connection that its work has stopped.
     this.#end(EtcdErrorCode.ContextCanceled);
   }

@@ -2,7 +2,7 @@
  * Base class for calls with a single request message: those served by a member, password calls, locks and elections.
  * Rejects clients that send no message or more than one.
  */
-import { GrpcCode } from '../../wire/errors.js';
+import { type ErrorStatus, GrpcCode } from '../../wire/errors.js';
 import type { Call, CallListener, CancelReason } from './call.js';
 
 export abstract class OneRequest implements CallListener {
@@ -35,7 +35,7 @@ export abstract class OneRequest implements CallListener {
     this.abandon();
   }
 
-  abstract cancel(reason: CancelReason): void;
+  abstract cancel(reason: CancelReason, status?: ErrorStatus): void;
 
   /** Serves the request. The bytes are a view and only valid during the call. */
   protected abstract request(bytes: Uint8Array): void;

@@ -14,7 +14,7 @@ import { HeaderSet } from '../../http2/hpack/encoder.js';
 import type { HeaderField } from '../../http2/hpack/field.js';
 import type { RequestHead } from '../../http2/request-head.js';
 import type { ResetCause, Stream, StreamReceiver } from '../../http2/stream.js';
-import { GrpcCode } from '../../wire/errors.js';
+import { type ErrorStatus, GrpcCode } from '../../wire/errors.js';
 import type { Call, CallListener, CancelReason, Metadata, Peer, Service } from './call.js';
 import { cancelCode } from './counted-call.js';
 import { type GrpcCounts, isReadOnlyTxn } from './counts.js';
@@ -249,22 +249,22 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
     return true;
   }
 
-  #cancel(reason: CancelReason, code: number = cancelCode(reason)): void {
+  #cancel(reason: CancelReason, status?: ErrorStatus): void {
     if (this.#state !== CallState.Running) return;
     this.#state = CallState.Canceled;
     const { counts } = this.#context;
-    counts.end(this.#head.counted.slot, code, this.#startMs, this.#isReadOnlyTxn);
+    counts.end(this.#head.counted.slot, status?.grpcCode ?? cancelCode(reason), this.#startMs, this.#isReadOnlyTxn);
     if (reason === 'protocol') counts.streamFailed({ path: this.path, direction: 'receive' });
     if (reason === 'slow-reader') counts.streamFailed({ path: this.path, direction: 'send' });
     this.#context.deadlines.remove(this);
     this.#reader.drop();
-    this.#listener?.cancel(reason);
+    this.#listener?.cancel(reason, status);
   }
 
   /** Fails the call because of invalid input from the client. */
-  #reject(code: number, text: string): void {
+  #reject(code: GrpcCode, text: string): void {
     this.#sendStatus(code, text);
-    this.#cancel('protocol', code);
+    this.#cancel('protocol', { grpcCode: code, message: text });
   }
 
   #sendStatus(code: number, text: string): void {

@@ -7,6 +7,7 @@ import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { isDestroyedHere } from '../../runtime/socket-state.js';
 import type { Peer, Service } from './call.js';
 import { GrpcCounts } from './counts.js';
 import { Deadlines } from './deadlines.js';
@@ -118,10 +119,14 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
       // A client also closes its connection when the server asks for that with GOAWAY.
       if (state === 'open') state = isByClient && !isClosing && proxy?.resets === resets ? 'closed' : 'broken';
     };
-    socket.once('end', noteEnd(true)).once('error', noteEnd(true)).once('close', noteEnd(false));
+    // The other listeners cancel the calls, whose traces need the state.
+    socket.prependOnceListener('end', noteEnd(true));
+    socket.prependOnceListener('error', noteEnd(true));
+    socket.prependOnceListener('close', noteEnd(false));
     const connectionState = () => state;
+    const isBroken = () => state === 'broken' || isDestroyedHere(socket);
     const commonName = commonNames.get(socket);
-    const peer: Peer = { address, port, source, commonName, proxy, disconnect, connectionState };
+    const peer: Peer = { address, port, source, commonName, proxy, disconnect, isBroken, connectionState };
     const client = { peer, buffers: new MessageBuffers(receiveBytesMax) };
     clients.set(socket, client);
     return client;

@@ -26,10 +26,16 @@ const METHOD_NUMBERS = new Set(
   METHODS.filter(({ service }) => !service.startsWith('grpc.')).map(({ method }) => method),
 );
 
-/** A rule for a stream may come after its start, and `kvorum top` shows the owners of leases that are older than it. */
+/**
+ * A rule or trace may come after the start of a stream or a wait, and `kvorum top` shows the owners of leases that are
+ * older than it.
+ */
 const ALWAYS_INTERCEPTED: readonly Method[] = [
   Method.Watch,
   Method.LeaseKeepAlive,
+  Method.Lock,
+  Method.Campaign,
+  Method.Observe,
   Method.LeaseGrant,
   Method.LeaseRevoke,
 ];

@@ -11,7 +11,7 @@ import { injectedStatus } from './failures.js';
 import { ALL_LANES } from './ordered-queue.js';
 import type { Origin, Passage, Registry } from './registry.js';
 import { type OpenRenewals, Renewer } from './renewer.js';
-import { summarizeRequest, summarizeResponse } from './request.js';
+import { createSummary, summarizeRequest, summarizeResponse } from './request.js';
 import type { InjectedRule } from './rule.js';
 import { InterceptedStream } from './stream.js';
 
@@ -73,8 +73,8 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
     super.halfClose();
   }
 
-  override cancel(reason: CancelReason): void {
-    super.cancel(reason);
+  override cancel(reason: CancelReason, status?: ErrorStatus): void {
+    super.cancel(reason, status);
     if (reason === 'client' || reason === 'connection') this.#closeRenewer(reason);
   }
 
@@ -151,6 +151,8 @@ export class InterceptedKeepAlives extends InterceptedStream implements OpenRene
       this.registry.renewalsInFlight.delete(passage);
       this.registry.record(passage, status);
     }
+    if (this.#unrecorded.size > 0) return;
+    this.registry.recordStreamEnd(createSummary('keep-alive', 'LeaseKeepAlive'), this.origin, status);
   }
 
   #closeRenewer(end: Renewer['end']): void {

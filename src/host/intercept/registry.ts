@@ -195,7 +195,15 @@ export class Registry {
     this.observer?.onFinished(passage, status);
     // The response to the keep-alive of a lost lease has a TTL of 0, which etcd's clients report as this error.
     const isLeaseLost = passage.response?.isLeaseGone === true && passage.isObsolete !== true;
-    const failure = status ?? (isLeaseLost ? LEASE_NOT_FOUND : undefined);
+    this.#addToTraces(passage, status ?? (isLeaseLost ? LEASE_NOT_FOUND : undefined));
+  }
+
+  /** Records the end of a stream if it is a failure. The observer does not get it, because it is not a request. */
+  recordStreamEnd(summary: RequestSummary, origin: Origin, status: ErrorStatus): void {
+    if (isFailure(summary.method, status.grpcCode)) this.#addToTraces(this.begin(summary, origin), status);
+  }
+
+  #addToTraces(passage: Passage, failure: ErrorStatus | undefined): void {
     const hasFailed = failure !== undefined && isFailure(passage.request.method, failure.grpcCode);
     let record: TraceRecord | undefined;
     for (const trace of this.traces) {

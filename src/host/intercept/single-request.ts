@@ -19,6 +19,7 @@ import {
   type Service,
 } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
+import { CANCEL_STATUSES, findConnectionLoss } from './client-status.js';
 import { injectedStatus } from './failures.js';
 import { failCall, InnerCall, type Responder } from './inner-call.js';
 import { countKeys, sumLengths } from './key-counts.js';
@@ -27,14 +28,12 @@ import { summarizeFirstChunk, summarizeRequest, summarizeResponse } from './requ
 import type { InjectedRule } from './rule.js';
 import type { RequestMethod } from './types.js';
 
-const CANCELED = etcdError(EtcdErrorCode.ContextCanceled);
-const DEADLINE_EXCEEDED = etcdError(EtcdErrorCode.ContextDeadlineExceeded);
-
 export class InterceptedRequest extends OneRequest implements Responder {
   readonly #registry: Registry;
   readonly #method: RequestMethod;
   readonly #origin: Origin;
   readonly #service: Service;
+  readonly #proxyResets: number | undefined;
   /** Set from the request's arrival until it is recorded. */
   #passage: Passage | undefined;
   /** Set while the service works on the request. */
@@ -49,6 +48,7 @@ export class InterceptedRequest extends OneRequest implements Responder {
     this.#registry = registry;
     this.#method = method;
     this.#origin = origin;
+    this.#proxyResets = call.peer.proxy?.resets;
   }
 
   // Client side (CallListener).
@@ -75,10 +75,10 @@ export class InterceptedRequest extends OneRequest implements Responder {
     this.cancel('protocol');
   }
 
-  override cancel(reason: CancelReason): void {
+  override cancel(reason: CancelReason, status?: ErrorStatus): void {
     const inner = this.#inner;
     this.#cancelWait?.();
-    this.#finish(reason === 'deadline' ? DEADLINE_EXCEEDED : CANCELED);
+    this.#finish(status ?? CANCEL_STATUSES[reason]);
     // The call ends when the service has stopped its work.
     if (inner === undefined) this.call.end(GrpcCode.Canceled, '');
     else inner.cancel(reason);
@@ -172,6 +172,6 @@ export class InterceptedRequest extends OneRequest implements Responder {
     this.#claimed = undefined;
     if (passage === undefined) return;
     this.#registry.inFlight.delete(passage);
-    this.#registry.record(passage, failure);
+    this.#registry.record(passage, findConnectionLoss(this.call.peer, this.#proxyResets) ?? failure);
   }
 }

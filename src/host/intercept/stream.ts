@@ -4,6 +4,8 @@
  *
  * Responses that wait for a rule count as unread: beyond a limit the member gets no credit, and its watchers fall behind
  * in the store. A stream that fails discards them, as a broken connection would.
+ *
+ * Invariant: a stream that ends with an error leaves at least one record of it.
  */
 import { STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
@@ -15,6 +17,7 @@ import {
   NOOP_LISTENER,
   type Service,
 } from '../grpc/call.js';
+import { CANCEL_STATUSES, findConnectionLoss } from './client-status.js';
 import { DISCONNECTED } from './failures.js';
 import { failCall, InnerCall, type Responder } from './inner-call.js';
 import { ALL_LANES, OrderedQueue, type StartWait } from './ordered-queue.js';
@@ -23,6 +26,7 @@ import type { InjectedRule } from './rule.js';
 
 /** Limit on waiting messages that credit does not cover: requests, and the responses to them. */
 const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
+const SILENCED: ErrorStatus = { grpcCode: GrpcCode.Unavailable, message: 'kvorum: connection silenced' };
 
 export abstract class InterceptedStream implements CallListener, Responder, OpenStream {
   protected readonly registry: Registry;
@@ -32,6 +36,7 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
   protected inner: CallListener = NOOP_LISTENER;
   protected readonly proxy: CallProxy | undefined;
   readonly #call: Call;
+  readonly #proxyResets: number | undefined;
   #hasEnded = false;
   /** The client's connection is above its high-water mark. */
   #isClientFull = false;
@@ -41,6 +46,7 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
   constructor(call: Call, registry: Registry, origin: Origin) {
     this.#call = call;
     this.proxy = call.peer.proxy;
+    this.#proxyResets = this.proxy?.resets;
     this.registry = registry;
     this.origin = origin;
   }
@@ -53,12 +59,12 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
   }
 
   disconnect(): void {
-    this.abandon();
+    this.#close(DISCONNECTED).cancel('client');
     failCall(this.#call, DISCONNECTED, this.registry.clock);
   }
 
   abandon(): void {
-    this.#close(DISCONNECTED).cancel('client');
+    this.#close(SILENCED).cancel('client');
   }
 
   // Client side (CallListener).
@@ -74,8 +80,8 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
     this.requests.push(ALL_LANES, 0, () => this.inner.halfClose());
   }
 
-  cancel(reason: CancelReason): void {
-    this.#close(etcdError(EtcdErrorCode.ContextCanceled)).cancel(reason);
+  cancel(reason: CancelReason, status?: ErrorStatus): void {
+    this.#close(status ?? CANCEL_STATUSES[reason]).cancel(reason);
     this.#call.end(GrpcCode.Canceled, '');
   }
 
@@ -166,7 +172,7 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
     this.inner = NOOP_LISTENER;
     this.requests.discard();
     this.responses.discard();
-    this.onEnd(status);
+    this.onEnd(findConnectionLoss(this.#call.peer, this.#proxyResets) ?? status);
     return inner;
   }
 }

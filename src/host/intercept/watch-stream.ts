@@ -5,7 +5,7 @@
  * keep their order (W1, W6, W10); `created` responses keep the order of the requests; a progress notification for the whole
  * stream keeps its place among all responses; the fragments of a response are not separated.
  */
-import { compareBytes, concatBytes, EMPTY_BYTES, isOpenEnded } from '../../base/bytes.js';
+import { concatBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.js';
 import { ProtoError, ProtoReader } from '../../base/proto.js';
 import { type ErrorStatus, GrpcCode } from '../../wire/errors.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
@@ -20,10 +20,14 @@ import type { RequestKey } from './types.js';
 interface Watcher {
   readonly range: RequestKey;
   readonly startRevision: number;
+  /** kvorum's client asks for the revision with a watch that is refused. It is not a request of the application. */
+  readonly isProbe: boolean;
   /** The create request, if it was intercepted and is not recorded yet. */
   creation: Passage | undefined;
   /** A rule has canceled the watcher, so its client gets no further response. */
   isCompacted: boolean;
+  /** The record of one of its events has the error that ends the stream. */
+  hasFailureRecord?: boolean;
   /** Present if there was an observer when the watcher was created. */
   observed?: WatcherState;
   /** The responses with events that a rule or the proxy may still keep from the client, oldest first. */
@@ -59,6 +63,8 @@ const EVENT_TYPE_DELETE = 1;
 export class InterceptedWatches extends InterceptedStream {
   /** The watchers whose create requests have no response yet, in order. */
   readonly #creating: Watcher[] = [];
+  /** The watchers whose create requests wait for a rule, or behind one that does. */
+  readonly #queued = new Set<Watcher>();
   readonly #watchers = new Map<bigint, Watcher>();
   /** The number of watchers that a rule has canceled and the member has not yet. */
   #compactedCount = 0;
@@ -101,13 +107,15 @@ export class InterceptedWatches extends InterceptedStream {
     const create = decodeCreateRequest(request);
     if (create === undefined) return this.requests.push(ALL_LANES, request.length, () => this.inner.message(request));
     const range = copyKey('watch', create.key, create.range_end);
-    // Clients ask for the revision with a watch of an empty range, which is not a request of their application.
-    const creation =
-      this.registry.isActive && !isEmptyRange(range) ? this.#begin('request', [range], ERRORS.local) : undefined;
+    const isProbe = isRevisionProbe(create);
+    const creation = this.registry.isActive && !isProbe ? this.#begin('request', [range], ERRORS.local) : undefined;
     const rule = creation && this.registry.claim(creation);
+    const watcher = { range, startRevision: Number(create.start_revision), creation, isProbe, isCompacted: false };
+    this.#queued.add(watcher);
     const deliver = (): void => {
       const error = rule?.options.error;
-      this.#creating.push({ range, startRevision: Number(create.start_revision), creation, isCompacted: false });
+      this.#queued.delete(watcher);
+      this.#creating.push(watcher);
       if (error === undefined) this.inner.message(this.#withoutSkippedRevision(create) ?? request);
       // The member refuses this request, so the refusal has its place among the `created` responses.
       else if (error === 'invalid-token')
@@ -137,10 +145,19 @@ export class InterceptedWatches extends InterceptedStream {
   }
 
   protected override onEnd(status: ErrorStatus): void {
-    for (const { creation } of this.#creating.splice(0)) if (creation) this.registry.record(creation, status);
-    const state = status.grpcCode === GrpcCode.Canceled ? 'closed' : 'broken';
-    for (const watcher of this.#watchers.values()) markEnded(watcher, state);
+    const watchers = [...this.#watchers.values(), ...this.#creating.splice(0), ...this.#queued];
     this.#watchers.clear();
+    this.#queued.clear();
+    const isByClient = status.grpcCode === GrpcCode.Canceled || status.grpcCode === GrpcCode.DeadlineExceeded;
+    for (const watcher of watchers) {
+      markEnded(watcher, isByClient ? 'closed' : 'broken');
+      if (watcher.creation !== undefined) this.registry.record(watcher.creation, status);
+    }
+    const open = watchers.filter(({ isCompacted, isProbe }) => !isCompacted && !isProbe);
+    const unrecorded = open.filter(({ creation, hasFailureRecord }) => creation === undefined && !hasFailureRecord);
+    if (unrecorded.length === 0 && open.length > 0) return;
+    const ranges = unrecorded.map(({ range }) => range);
+    this.registry.recordStreamEnd(createSummary('request', 'Watch', ranges), this.origin, status);
   }
 
   /** Returns the request that replaces `create`, if that would deliver a write of kvorum's own. */
@@ -237,6 +254,7 @@ export class InterceptedWatches extends InterceptedStream {
       } else {
         const status = injectedStatus(error, 'Watch');
         this.registry.record(passage, status);
+        if (watcher !== undefined) watcher.hasFailureRecord = true;
         this.fail(status);
       }
     };
@@ -306,8 +324,8 @@ function decodeCreateRequest(bytes: Uint8Array): Message<'etcdserverpb.WatchCrea
   }
 }
 
-function isEmptyRange({ key, rangeEnd }: RequestKey): boolean {
-  return rangeEnd.length > 0 && !isOpenEnded(rangeEnd) && compareBytes(key, rangeEnd) >= 0;
+function isRevisionProbe({ key, range_end, start_revision }: Message<'etcdserverpb.WatchCreateRequest'>): boolean {
+  return start_revision < 0n && equalBytes(key, range_end);
 }
 
 /** Converts the reason why a watcher was refused or canceled to the status that it quotes. */

@@ -20,6 +20,7 @@ test('a trace passes the parts of a large response on without joining them', () 
   const received: unknown[] = [];
   const call = {
     metadata: { get: () => undefined, getBytes: () => undefined },
+    peer: {},
     replyInParts: (given: unknown) => received.push(given),
   } as unknown as Call;
   const origin = { member: 'm1', client: 'unix', proxy: undefined, user: undefined };

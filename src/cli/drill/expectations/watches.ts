@@ -1,5 +1,5 @@
 /** A watch works again when a sound watcher continues it without a gap. */
-import { covers, overlaps } from '../../../host/intercept/matcher.js';
+import { covers, overlaps } from '../../../base/key-ranges.js';
 import type { Activity, LeasedKey, WatchedRange, Watcher } from '../activity.js';
 import { type Finding, report } from '../findings.js';
 import { parentOf } from '../names.js';
