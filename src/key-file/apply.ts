@@ -64,7 +64,7 @@ export async function applyImport(
 }
 
 /** Throws `KVORUM_INVALID_KEY_FILE` for an entry that cannot fit a request, where the server's limit is known. */
-export function checkEntrySizes({ name, entries }: KeyFile, requestBytesMax: number): void {
+export function checkEntrySizes({ name, entries }: Pick<KeyFile, 'name' | 'entries'>, requestBytesMax: number): void {
   const entry = entries.find(each => sizeOf(each) > requestBytesMax);
   if (entry !== undefined) throw entryTooLarge(name, entry);
 }

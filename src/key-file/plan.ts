@@ -1,5 +1,6 @@
 /** Compares a key file with a cluster. Nothing is written. */
 import { compareBytes, equalBytes, utf8Decode } from '../base/bytes.js';
+import { crc32c } from '../base/crc32c.js';
 import { breaksJson } from '../base/json-text.js';
 import type { Bytes, EtcdClient } from '../client/client.js';
 import { forEachBatch, readBatch, type StepOptions } from './batches.js';
@@ -19,6 +20,8 @@ export interface KeyChange {
   readonly breaksJson?: true;
   /** The key's `modRevision` when the plan was made; 0 if the key did not exist. */
   readonly modRevision: number;
+  /** The checksum of the current value. A restore reuses revisions, so `modRevision` alone does not identify it. */
+  readonly previousChecksum?: number;
   /** The line of the key in the file. */
   readonly line?: number | undefined;
 }
@@ -58,7 +61,15 @@ export async function planImport(client: EtcdClient, file: KeyFile, options: Pla
       else {
         const previousStart = Buffer.from(kv.valueBytes.subarray(0, PREVIOUS_BYTES_MAX));
         const warning = breaksJson(utf8Decode(kv.valueBytes), utf8Decode(entry.value)) && { breaksJson: true as const };
-        changes.push({ kind: 'update', ...entry, previousStart, ...warning, modRevision: kv.modRevision });
+        const previousChecksum = crc32c(kv.valueBytes);
+        changes.push({
+          kind: 'update',
+          ...entry,
+          previousStart,
+          previousChecksum,
+          ...warning,
+          modRevision: kv.modRevision,
+        });
       }
     }
   };
@@ -79,11 +90,14 @@ async function planDeletions(
   const compareWithEntry = (key: Uint8Array): number =>
     at < entries.length ? compareBytes((entries[at] as KeyEntry).key, key) : 1;
   // Not `keysOnly`, which omits the leases.
-  for await (const { keyBytes: key, modRevision, lease } of client.stream({ prefix }, signal && { signal })) {
+  for await (const { keyBytes: key, valueBytes, modRevision, lease } of client.stream(
+    { prefix },
+    signal && { signal },
+  )) {
     while (compareWithEntry(key) < 0) at++;
     if (lease !== 0n || compareWithEntry(key) === 0) continue;
     // The copy lets go of the response, with its values.
-    deletions.push({ kind: 'delete', key: Buffer.from(key), value, modRevision });
+    deletions.push({ kind: 'delete', key: Buffer.from(key), value, modRevision, previousChecksum: crc32c(valueBytes) });
   }
   return deletions;
 }

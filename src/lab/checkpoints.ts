@@ -46,11 +46,12 @@ export class Checkpoints {
 
   get state(): CheckpointState[] {
     const retainsHistory = this.#kubernetes === undefined;
-    return this.#stack.entries.map(({ name, checkpoint: { revision }, createdAt }) => ({
+    return this.#stack.entries.map(({ name, checkpoint, createdAt }) => ({
       name,
-      revision,
+      revision: checkpoint.revision,
       createdAt,
       retainsHistory,
+      ...this.#cluster.host.checkpoints.describeMembers(checkpoint),
     }));
   }
 

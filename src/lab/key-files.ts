@@ -7,6 +7,9 @@ import { createHash } from 'node:crypto';
 import type { EtcdClient } from '../client/client.js';
 import { hasEtcdMessage } from '../client/errors.js';
 import { classify } from '../client/retry/failure.js';
+import type { Reader } from '../host/auth/read-access.js';
+import type { Resources } from '../host/cluster/resources.js';
+import { digestKeys, noteImport } from '../host/data/loaded-key-file.js';
 import { runTask } from '../host/tasks.js';
 import type { KeyEntry, KeyFile } from '../key-file/format/entries.js';
 import { packEntries, unpackEntries } from '../key-file/format/packed.js';
@@ -24,9 +27,10 @@ import { EtcdErrorCode } from '../wire/errors.js';
 import { decodeField, encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import type { BodyOf } from './fields.js';
+import { checkImport } from './import-check.js';
 import { PageBudget } from './page-budget.js';
 import { EXPORT_FIELDS, IMPORT_FIELDS, parseQuery } from './queries.js';
-import type { ImportReport } from './responses.js';
+import type { ClusterState, ImportReport } from './responses.js';
 
 /** Maximum number of changes of each kind in a report. */
 const LISTED_MAX = 100;
@@ -57,9 +61,17 @@ export async function exportKeyFile(
   return { contentType: `application/${format}`, ...(await exportKeys(client, { prefix, format, signal, encode })) };
 }
 
+/** The cluster of an import, and the user who makes it. */
+interface ImportTarget {
+  readonly client: EtcdClient;
+  readonly reader: Reader;
+  readonly state: ClusterState;
+  readonly resources: Resources;
+}
+
 /** Returns the response to `POST /lab/import`. */
 export async function importKeyFile(
-  client: EtcdClient,
+  { client, reader, state, resources: { directory, options } }: ImportTarget,
   query: URLSearchParams,
   contents: Uint8Array,
   signal: AbortSignal,
@@ -70,10 +82,12 @@ export async function importKeyFile(
   if (prefix !== undefined && params.replace !== true) {
     throw new LabError(400, 'query', 'import: a prefix only limits what replace deletes; add replace=true, or omit it');
   }
+  const sha256 = digestKeys(contents);
   const file = await parseOnTaskThread(contents, params.name ?? 'file');
   const replacePrefix = params.replace === true ? (prefix ?? '') : undefined;
   const compare = (): Promise<ImportPlan> => planImport(client, file, { replacePrefix, signal });
   const plan = await compare();
+  if (params.dryRun === true) checkImport(plan, reader, state, options.settings.maxRequestBytes);
   const digest = await hashChanges(plan);
   if (params.plan !== undefined && params.plan !== digest) {
     throw new LabError(
@@ -86,6 +100,8 @@ export async function importKeyFile(
   const [creates, updates, deletes] = [filter('create'), filter('update'), filter('delete')];
   const planned = { created: creates.length, updated: updates.length, deleted: deletes.length, conflicts: [] };
   const { conflicts, ...counts } = params.dryRun === true ? planned : await writePlan(client, plan, compare, signal);
+  const isComplete = params.dryRun !== true && conflicts.length === 0;
+  if (isComplete && directory.findLoss() === undefined) noteImport(directory.path, sha256);
   const breaking = updates.filter(({ breaksJson }) => breaksJson);
   const listed = [deletes, updates, creates].flatMap(changes => changes.slice(0, LISTED_MAX));
   return {
@@ -143,11 +159,11 @@ async function writePlan(
   }
 }
 
-/** Covers the revisions, which the writes compare, so that an import overwrites only the values that the dry run saw. */
+/** Covers the current revisions and values, so that an import overwrites only the values that the dry run saw. */
 async function hashChanges({ changes }: ImportPlan): Promise<string> {
   const hash = createHash('sha256');
-  await forEachWithPauses(changes, ({ kind, key, value, modRevision }) => {
-    hash.update(`${kind} ${modRevision} ${key.length} ${value.length} `).update(key).update(value);
+  await forEachWithPauses(changes, ({ kind, key, value, modRevision, previousChecksum }) => {
+    hash.update(`${kind} ${modRevision} ${previousChecksum} ${key.length} ${value.length} `).update(key).update(value);
   });
   return hash.digest('hex');
 }

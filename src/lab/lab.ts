@@ -15,7 +15,7 @@ import { sleep } from '../runtime/clock.js';
 import { lazyImport } from '../runtime/lazy-import.js';
 import { realClock } from '../runtime/real-clock.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
-import { type ActionBody, type ActionName, formatCommand, formatTypeScript, isAction } from './actions.js';
+import { type ActionBody, type ActionName, formatCommand, formatTypeScript, hideKeys, isAction } from './actions.js';
 import { Checkpoints } from './checkpoints.js';
 import { parseAction } from './cluster-actions.js';
 import { encodeField } from './encoding.js';
@@ -57,9 +57,6 @@ const VALUE_BYTES_MAX = 1_000;
 
 /** Without a quorum, the keys of a load cannot be deleted. They must not delay the end of the process. */
 const CLEAN_UP_TIMEOUT_MS = 1_000;
-
-/** Replaces the key or prefix of a rule in events, which need no login. */
-const HIDDEN_KEY = 'HIDDEN';
 
 /** The context of one HTTP request. */
 export interface RequestContext {
@@ -204,7 +201,10 @@ export class Lab {
   }
 
   async importKeys(query: URLSearchParams, contents: Uint8Array, requester: RequestContext): Promise<ImportReport> {
-    return await importKeyFile(await this.#clientFor(requester), query, contents, requester.signal);
+    const reader = await (await this.#accessFor(requester)).identify();
+    const { resources } = this.cluster.host;
+    const target = { client: await this.#clientFor(requester), reader, state: this.state(), resources };
+    return await importKeyFile(target, query, contents, requester.signal);
   }
 
   /** Stops the load, and forgets the checkpoints, the ended rules and the advanced time. Subscribers and metrics stay. */
@@ -277,16 +277,6 @@ function createContext(cluster: Cluster, { initial, proxy, isPrivate = false }: 
     load: new LoadGenerator(cluster, () => listMembers(cluster)),
     rules: new Rules(cluster, isPrivate),
     initialClockOffsetMs: cluster.host.clockOffset.ms,
-  };
-}
-
-function hideKeys({ key, key64, prefix, prefix64, keep, expire, ...others }: AnyBody): AnyBody {
-  return {
-    ...others,
-    ...((key ?? key64) !== undefined && { key: HIDDEN_KEY }),
-    ...((prefix ?? prefix64) !== undefined && { prefix: HIDDEN_KEY }),
-    ...(keep !== undefined && { keep: [HIDDEN_KEY] }),
-    ...(expire !== undefined && { expire: [HIDDEN_KEY] }),
   };
 }
 

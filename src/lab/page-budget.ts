@@ -1,7 +1,7 @@
 /** The limits of a page of a lab response: a number of items, and a size in bytes. */
 
 const ITEMS_DEFAULT = 100;
-const ITEMS_MAX = 1_000;
+export const ITEMS_MAX = 1_000;
 /** Maximum size of a response. A single item may exceed it; etcd's request limit bounds that item. */
 export const PAGE_BYTES_MAX = 4 << 20;
 /** Space for the fields around the items, such as `next`. */

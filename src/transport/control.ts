@@ -202,10 +202,11 @@ export interface KeyRevision {
 }
 
 /** The keys that a principal may read. */
-export interface ReadPermissions {
+export interface UserPermissions {
   /** Undefined if authentication is disabled, and for the server itself. */
   readonly user: string | undefined;
   readonly readable: readonly KeySpan[];
+  readonly writable: readonly KeySpan[];
   /** Whether the principal's token was signed before the last change of a user or role. */
   readonly isOutdated: boolean;
 }
@@ -240,8 +241,10 @@ export interface WatcherView {
   readonly startRevision: number;
   /** The client has everything up to this revision. */
   readonly revision: number;
-  /** Number of later revisions in the cluster, from the start revision on. */
+  /** Number of later revisions in the cluster, from the start revision on, whichever keys they change. */
   readonly behind: number;
+  readonly noPut: boolean;
+  readonly noDelete: boolean;
 }
 
 /** The control calls of one member. */
@@ -269,10 +272,12 @@ export interface MemberControl {
   revisions(key: Uint8Array, before: number, limit: number): KeyRevision[];
   /** Returns the watchers that lag the most. */
   watchers(query: WatcherQuery): WatcherList;
+  /** Returns how many of the revisions that each watcher is behind have an event for it, where that is known. */
+  countMissedRevisions(watchers: readonly WatcherView[]): (number | undefined)[];
   /** Returns the ids of the leases whose keys all lie within `readable`. */
   leases(readable: readonly KeySpan[]): bigint[];
-  /** Returns what an encoded principal may read, or the error that rejects it; undefined if the member cannot tell yet. */
-  permissions(principal: Uint8Array | undefined): ReadPermissions | EtcdErrorCode | undefined;
+  /** Returns the permissions of an encoded principal, or the error that rejects it; undefined if not known yet. */
+  permissions(principal: Uint8Array | undefined): UserPermissions | EtcdErrorCode | undefined;
   /** Suspends the member's loop until it is resumed, stopped or crashed. Calls are served between two turns. */
   pause(): void;
   resume(): void;

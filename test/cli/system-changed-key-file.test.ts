@@ -6,6 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { readRunningRecord } from '../../src/host/data/running-record.js';
 import { resolveOptions } from '../../src/host/resolve-options.js';
+import { startTestLab } from '../lab/lab-fixture.js';
 import { startTestCluster } from '../support/cluster.js';
 import { KVORUM, runCommand, runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
@@ -61,6 +62,18 @@ test('only a complete import of the file into the running cluster ends the warni
   assert.ok((await dev('import', FILE)).remedy);
   assert.equal((await dev('import', 'other.yaml')).remedy, undefined);
   assert.deepEqual(await dev('export'), { stdout: 'a: 2\nb: 1\n', remedy: undefined });
+});
+
+test('an import in the console ends the warning, and its dry run does not', async t => {
+  const { cwd, dev } = await createProject(t, '--members=1');
+  for (const dryRun of [true, false]) {
+    const { cluster, lab } = await startTestLab(t, { members: 1, dataDir: join(cwd, DATA_DIR) });
+    const { origin, password } = new URL(lab.variable);
+    const request = { method: 'POST', headers: { authorization: `Bearer ${password}` }, body: 'a: 2' };
+    assert.equal((await fetch(`${origin}/lab/import?dryRun=${dryRun}`, request)).status, 200);
+    await cluster.close();
+    assert.equal((await dev('export')).remedy !== undefined, dryRun);
+  }
 });
 
 test('import starts a stopped cluster only with --data-dir, and never creates one', async t => {

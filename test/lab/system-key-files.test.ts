@@ -9,7 +9,8 @@ import { KeyFileBuilder } from '../../src/key-file/format/entries.js';
 import { toLabError } from '../../src/lab/error.js';
 import { importKeyFile } from '../../src/lab/key-files.js';
 import { IMPORT_BYTES_MAX } from '../../src/lab/queries.js';
-import type { ImportReport, KeyItem, KeyPage } from '../../src/lab/responses.js';
+import { findReadAccess } from '../../src/lab/requester.js';
+import type { ClusterState, ImportReport, KeyItem, KeyPage } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
 import { withTestDefaults } from '../support/cluster.js';
 import { withDeadline } from '../support/wait.js';
@@ -138,9 +139,24 @@ test('an import with the plan of a dry run writes nothing if one of its keys or 
   }
 });
 
+test('an import with a plan writes nothing if a restore has given the revision of a key to another value', async () => {
+  for (const file of ['key: mine', 'other: 1']) {
+    const checkpoint = await cluster.checkpoint();
+    await client.put('key', 'seen');
+    const { plan } = await read<ImportReport>('import?replace=true&dryRun=true', file);
+    await checkpoint.restore();
+    await checkpoint.release();
+    await client.put('key', 'unseen');
+    assert.equal(await fail(`import?replace=true&plan=${plan}`, file), '409 plan');
+  }
+});
+
 /** Imports with an application's client, because rules do not match the lab's own requests. */
-const importUnderRules = (query: string, file: string): Promise<ImportReport> =>
-  importKeyFile(client, new URLSearchParams(query), Buffer.from(file), new AbortController().signal);
+async function importUnderRules(query: string, file: string): Promise<ImportReport> {
+  const reader = await (await findReadAccess(cluster.host, undefined)).identify();
+  const target = { client, reader, state: await read<ClusterState>('state'), resources: cluster.host.resources };
+  return await importKeyFile(target, new URLSearchParams(query), Buffer.from(file), new AbortController().signal);
+}
 
 test('an import keeps a change that another client makes between the check of the plan and the write', async () => {
   await client.put('old', '');

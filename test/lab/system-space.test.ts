@@ -19,7 +19,7 @@ test('state has the sizes that Status reports, the quota and all checkpoints', a
   const { quotaBytes, checkpoints } = await readState();
   assert.equal(quotaBytes, 50_000_000);
   assert.deepEqual(
-    checkpoints.map(({ createdAt, ...others }) => others),
+    checkpoints.map(({ createdAt, memberIds, ...others }) => others),
     [
       { name: 'c1', revision: 1, retainsHistory: true },
       { name: 'c2', revision: 2, retainsHistory: true },

@@ -1,6 +1,7 @@
 /** The lag that `GET /lab/watchers` reports is the one that the watch's client has. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { connect, type EtcdClient } from 'kvorum';
 import type { WatcherPage } from '../../src/lab/responses.js';
 import { followerOf, leaderOf } from '../support/cluster.js';
@@ -19,8 +20,8 @@ async function start(t: TestContext, members: number) {
     cluster,
     lab,
     readPage,
-    write: async (key: string): Promise<void> => {
-      for (let at = 0; at < WRITES; at += 1) await writer.put(key, `${at}`);
+    write: async (...keys: string[]): Promise<void> => {
+      for (let at = 0; at < WRITES; at += 1) await writer.txn({ success: keys.map(put => ({ put, value: `${at}` })) });
     },
     waitForLags: (lags: Record<string, number>) =>
       eventually(readLags, found => Object.entries(lags).every(([key, lag]) => found[key] === lag)),
@@ -42,10 +43,49 @@ test("a watcher on an isolated member lags behind the cluster's revision, from i
   await client.watch('later', { startRevision: revision + WRITES - 4 }).created;
   await client.watch('future', { startRevision: revision + 1_000 }).created;
   await cluster.partition([follower]);
-  await write('a');
+  await write('a', 'later', 'future');
   await waitForLags({ a: WRITES, later: 5, future: 0 });
   await cluster.heal();
   await waitForLags({ a: 0, later: 0, future: 0 });
+});
+
+test('the lag has only the revisions with an event for the watcher, unless they are compacted', async t => {
+  const { cluster, write, readPage } = await start(t, 3);
+  const [follower, writer] = [followerOf(cluster), cluster.client({ member: leaderOf(cluster) })];
+  const client = connectTo(t, [follower.endpoint]);
+  await client.put('jobs/0', '');
+  await client.watch('quiet').created;
+  await client.watch('jobs/2').created;
+  await client.watch({ prefix: 'jobs' }, { filter: 'noPut' }).created;
+  await client.watch({ prefix: 'jobs/' }).created;
+  await cluster.partition([follower]);
+  for (const key of ['jobs/1', 'jobs/2', 'jobs/2']) await writer.put(key, '');
+  await write('other');
+  const { revision } = await writer.delete({ prefix: 'jobs/' });
+  const waitFor = (expected: string[]) =>
+    eventually(
+      async () =>
+        (await readPage()).watchers.map(
+          each => `${each.key ?? each.prefix} ${each.isUpperBound ? '<=' : ''}${each.behind}`,
+        ),
+      found => isDeepStrictEqual(found, expected),
+    );
+  await waitFor(['jobs/ 4', 'jobs/2 3', 'jobs 1', 'quiet 0']);
+  await writer.compact(revision);
+  await waitFor(['quiet', 'jobs/2', 'jobs', 'jobs/'].map(range => `${range} <=${WRITES + 4}`));
+});
+
+test('the pages of more than 1,000 watchers have each watcher once', async t => {
+  const { cluster, readPage } = await start(t, 3);
+  const clients = cluster.members.map(member => cluster.client({ member }));
+  await Promise.all(Array.from({ length: 2_100 }, (_, at) => clients[at % 3]?.watch(`key/${at}`).created));
+  const keys: (string | undefined)[] = [];
+  for (let from: number | undefined = 0; from !== undefined; ) {
+    const page: WatcherPage = await readPage(`from=${from}&limit=700`);
+    keys.push(...page.watchers.map(({ key }) => key));
+    from = page.next;
+  }
+  assert.deepEqual([keys.length, new Set(keys).size], [2_100, 2_100]);
 });
 
 test('a watcher lags while its proxy is cut or delays its events, over a socket and in the process', async t => {
@@ -103,7 +143,7 @@ test('the pages of the watchers of several members have each watcher once, by de
     }
   }
   await cluster.partition([follower]);
-  await write('a');
+  await write(...Object.keys(lags));
   await waitForLags(lags);
   const { watchers } = await readPage();
   assert.equal(watchers.length, 12);

@@ -3,7 +3,7 @@ import { ALL_KEYS, KeyRanges, type KeySpan } from '../../base/key-ranges.js';
 import { parseRange } from '../../client/kv/ranges.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { Cell, type ReadPermissions } from '../../transport/control.js';
+import { Cell, type UserPermissions } from '../../transport/control.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { createEtcdError } from '../member/call.js';
@@ -17,9 +17,11 @@ export interface Reader {
   /** Undefined if authentication is disabled. */
   readonly user: string | undefined;
   readonly keys: KeyRanges;
+  /** The keys that it may write. */
+  readonly writable: readonly KeySpan[];
 }
 
-const UNRESTRICTED: Reader = { user: undefined, keys: new KeyRanges([ALL_KEYS]) };
+const UNRESTRICTED: Reader = { user: undefined, keys: new KeyRanges([ALL_KEYS]), writable: [ALL_KEYS] };
 /** The next member is asked if one is blocked for this long. */
 const QUERY_TIMEOUT_MS = 5_000;
 
@@ -44,11 +46,11 @@ export class ReadAccess {
    */
   async identify(): Promise<Reader> {
     if (!this.isRestricted) return UNRESTRICTED;
-    const { user, readable, isOutdated } = await this.#query();
+    const { user, readable, writable, isOutdated } = await this.#query();
     // Like an open watch, a reader that was accepted with a signed token survives a change of another user.
     if (isOutdated && !this.#wasAccepted) throw createEtcdError(EtcdErrorCode.AuthOldRevision);
     this.#wasAccepted = true;
-    return { user, keys: new KeyRanges(readable) };
+    return { user, keys: new KeyRanges(readable), writable };
   }
 
   /**
@@ -68,7 +70,7 @@ export class ReadAccess {
     if ((await this.filter(items)).length < items.length) throw createEtcdError(EtcdErrorCode.PermissionDenied);
   }
 
-  async #query(): Promise<ReadPermissions> {
+  async #query(): Promise<UserPermissions> {
     const applied = ({ metrics }: CheckingMember): number => metrics.get(Scalar.proposalsApplied);
     for (const member of this.#members().toSorted((a, b) => applied(b) - applied(a))) {
       const answered = new AbortController();

@@ -6,6 +6,7 @@
  * Invariant: the host has no rule for which checkpoints exist. It keeps those that the members' last response has listed.
  */
 
+import { findRestoreObstacle } from '../../base/restore-obstacle.js';
 import { StartError } from '../../base/start-error.js';
 import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
@@ -64,7 +65,7 @@ interface SavedState {
   readonly isBackup: boolean;
   /** The latest backup when the checkpoint was created. */
   readonly previous: SavedState | undefined;
-  readonly memberIds: readonly string[];
+  readonly members: readonly Pick<MemberSupervisor, 'id' | 'name' | 'isLearner'>[];
   readonly tokenOffsetMs: number;
   /** The records of a provisional checkpoint. */
   readonly copy: Uint8Array | undefined;
@@ -82,6 +83,8 @@ const UNKNOWN_CHECKPOINT =
   'the checkpoint was released, or is not of this cluster; pass the result of cluster.checkpoint()';
 
 export class Checkpoints {
+  /** Number of the restores that are known to have succeeded. */
+  restores = 0;
   readonly #requests: HostRequests<MemberSupervisor>;
   readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
@@ -134,6 +137,19 @@ export class Checkpoints {
     return this.#findLatestBackup()?.checkpoint;
   }
 
+  /** Returns the members that a restore of `checkpoint` needs, and why it would fail. Undefined for an unknown one. */
+  describeMembers(checkpoint: object): { readonly memberIds: string[]; readonly obstacle?: string } | undefined {
+    const members = this.#existing.get(checkpoint)?.members;
+    if (members === undefined) return undefined;
+    const present = new Map(this.#presentMembers.map(member => [member.id, member]));
+    const [obstacle] = members.flatMap(saved => findRestoreObstacle(saved.name, saved, present.get(saved.id)) ?? []);
+    return { memberIds: members.map(({ id }) => id), ...(obstacle && { obstacle }) };
+  }
+
+  get #presentMembers(): MemberSupervisor[] {
+    return this.#membership.members.filter(({ removed }) => !removed);
+  }
+
   /** Skips a checkpoint whose changes a restore has undone. Such a checkpoint still exists if no key had changed. */
   #findLatestBackup(): SavedState | undefined {
     let saved = this.#current;
@@ -167,7 +183,7 @@ export class Checkpoints {
         number,
         isBackup,
         previous: this.#findLatestBackup(),
-        memberIds: this.#membership.members.map(({ id }) => id),
+        members: this.#presentMembers.map(({ id, name, isLearner }) => ({ id, name, isLearner })),
         tokenOffsetMs: this.#tokens?.clockOffsetMs ?? 0,
         copy: response.copy,
         sizeBytesMax: isProvisional
@@ -181,20 +197,21 @@ export class Checkpoints {
   }
 
   async #restore(saved: SavedState): Promise<void> {
-    const { number, memberIds, tokenOffsetMs, copy, sizeBytesMax } = saved;
+    const { number, members, tokenOffsetMs, copy, sizeBytesMax } = saved;
     this.#checkRestorable();
     this.#interceptor.skipRevision(undefined);
     const request = { restore: number, has_copy: copy !== undefined };
     const response = await this.#change('restore', request);
     if (response.needs_copy) await this.#change('restore', { ...request, copy });
     this.#current = saved;
+    this.restores += 1;
     // A JWT that was valid at the checkpoint is valid again, as a simple token is.
     if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;
     // The file keeps its size, which counts against the quota.
     const hasGrown = response.is_full || response.needs_copy || response.size_bytes > sizeBytesMax;
     try {
       await this.#requests.catchUp(hasGrown ? defragment : undefined);
-      const added = this.#membership.members.filter(({ id, removed }) => !removed && !memberIds.includes(id));
+      const added = this.#presentMembers.filter(({ id }) => !members.some(member => member.id === id));
       for (const { id } of added) await this.#membership.remove(id);
     } catch (error) {
       throw toUnknownOutcome(error, 'the data is restored, but the members may not be', 'repeat the restore');

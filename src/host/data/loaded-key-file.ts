@@ -4,7 +4,7 @@
  *     path      the file that the last start was given
  *     sha256    the digest of its content when that was last loaded; absent if no load is known
  *
- * A start writes both. `kvorum import` writes only the digest, while a cluster has locked the directory.
+ * A start writes both. An import writes only the digest, while a cluster has locked the directory.
  */
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';

@@ -25,6 +25,7 @@ import {
   type RangeRequest,
 } from '../../wire/kv.js';
 import type { LeaseRecord } from '../../wire/lease-record.js';
+import { costOfPut } from '../../wire/quota.js';
 import { decode, encode } from '../../wire/schema.js';
 import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
 import { type AuthStorage, AuthStore, type AuthTable } from '../auth/auth-store.js';
@@ -43,7 +44,7 @@ import { AuthRequests, isAuthField } from './auth-requests.js';
 import { BackendHashJob, type HashedTable } from './backend-hash.js';
 import { CappedLayer, CorruptLayer, type Layer, QuotaLayer, StoreLayer } from './layers.js';
 import { LeaseStore } from './leases.js';
-import { COST_OF_LEASE_GRANT, costOfPut, Quota } from './quota.js';
+import { COST_OF_LEASE_GRANT, Quota } from './quota.js';
 import { type ReadChunk, Reader, type ReadRest } from './reader.js';
 import type { ApplyContext, Reply } from './reply.js';
 

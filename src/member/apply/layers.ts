@@ -24,13 +24,14 @@ import {
   type PutRequest,
   type RangeRequest,
 } from '../../wire/kv.js';
+import { costOfPut } from '../../wire/quota.js';
 import { encodeTxnResponse, type TxnRequest } from '../../wire/txn.js';
 import type { Background } from '../mvcc/background.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { ResponseBudget } from '../mvcc/response-budget.js';
 import { applyDeleteRange, applyPut, applyTxn, type LeaseLookup } from '../mvcc/txn.js';
 import type { LeaseGrantRequest, LeaseRevokeRequest, LeaseStore } from './leases.js';
-import { COST_OF_LEASE_GRANT, costOfPut, type Quota } from './quota.js';
+import { COST_OF_LEASE_GRANT, type Quota } from './quota.js';
 import type { Reader } from './reader.js';
 import type { ApplyContext, Reply } from './reply.js';
 

@@ -9,16 +9,10 @@
  * identically. Older releases do not count nested transactions, so these count only after the entry that sets the
  * cluster version to 3.7.
  */
-import type { PutRequest } from '../../wire/kv.js';
-import { QUOTA_BYTES_DEFAULT } from '../../wire/quota.js';
+import { costOfPut, QUOTA_BYTES_DEFAULT } from '../../wire/quota.js';
 import type { RequestOp, TxnRequest } from '../../wire/txn.js';
 
-const PUT_OVERHEAD_BYTES = 256;
 export const COST_OF_LEASE_GRANT = 64;
-
-export function costOfPut(request: PutRequest): number {
-  return PUT_OVERHEAD_BYTES + request.key.length + request.value.length;
-}
 
 export class Quota {
   readonly #quotaBytes: number;

@@ -152,10 +152,10 @@ export class AuthStore {
     return permissions.isRoot || permissions.read.covers(key, rangeEnd) ? undefined : EtcdErrorCode.PermissionDenied;
   }
 
-  /** Returns the keys that a user may read, in ascending order. */
-  listReadable(userName: string): KeySpan[] {
+  /** Returns the keys that a user may read or write, in ascending order. */
+  listKeys(userName: string, access: 'read' | 'write'): KeySpan[] {
     const permissions = this.#userPermissions(userName);
-    return permissions?.isRoot === true ? [ALL_KEYS] : (permissions?.read.spans ?? []);
+    return permissions?.isRoot === true ? [ALL_KEYS] : (permissions?.[access].spans ?? []);
   }
 
   hasRole(userName: string, roleName: string): boolean {

@@ -13,6 +13,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { utf8Decode, utf8Encode } from '../../base/bytes.js';
+import { findRestoreObstacle } from '../../base/restore-obstacle.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { compareIds, idFromHex, idToHex } from '../../wire/ids.js';
 import { decode, type MessageInput } from '../../wire/schema.js';
@@ -163,14 +164,9 @@ export class Members {
    * promoted since. `records` are the values of the members table at the checkpoint.
    */
   findRestoreConflict(records: readonly Uint8Array[]): string | undefined {
-    for (const { id, name, isLearner } of decodeMembers(records)) {
-      const existing = this.byId.get(id);
-      const label = `member ${name === '' ? idToHex(id) : name}`;
-      if (existing === undefined) return `${label} was removed since then, and a removed member never comes back`;
-      if (isLearner && !existing.isLearner)
-        return `${label} was promoted since then, and a voter never becomes a learner again`;
-    }
-    return undefined;
+    return decodeMembers(records)
+      .map(saved => findRestoreObstacle(saved.name || idToHex(saved.id), saved, this.byId.get(saved.id)))
+      .find(obstacle => obstacle !== undefined);
   }
 
   /** Restores the members' peer URLs from the values of the members table at a checkpoint. */

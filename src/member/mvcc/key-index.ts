@@ -126,7 +126,7 @@ export class KeyIndex {
    */
   visitLive(from: Uint8Array, to: RangeEnd, atMain: number, visit: RevisionVisitor): void {
     const { table } = this;
-    this.#visit(from, to, slot => {
+    this.visitRange(from, to, slot => {
       const newestMain = table.newestMain(slot);
       // The newest revision is found without reading the key's history.
       if (newestMain <= atMain) return !table.live(slot) || visit(slot, newestMain, table.newestSub(slot));
@@ -140,7 +140,7 @@ export class KeyIndex {
   since(from: Uint8Array, to: RangeEnd, fromMain: number): Change[] {
     const { table } = this;
     const changes: Change[] = [];
-    this.#visit(from, to, slot => {
+    this.visitRange(from, to, slot => {
       for (let at = table.positionAt(slot, fromMain - 1) + 1; at < table.count(slot); at += 1) {
         const main = table.mainAt(slot, at);
         changes.push({ main, sub: table.subAt(slot, at), tombstone: table.tombstoneAt(slot, at), slot });
@@ -187,6 +187,16 @@ export class KeyIndex {
     if (table.count(slot) > 0) return;
     this.#tree.remove(slot);
     table.remove(slot);
+  }
+
+  /** Visits the keys of the range in order, also deleted ones that are not compacted, until `visit` returns false. */
+  visitRange(from: Uint8Array, to: RangeEnd, visit: (slot: number) => boolean): void {
+    if (to !== undefined) {
+      this.#tree.visit(from, to, visit);
+      return;
+    }
+    const slot = this.find(from);
+    if (slot !== -1) visit(slot);
   }
 
   /** Visits every key in order. */
@@ -239,15 +249,6 @@ export class KeyIndex {
       return true;
     });
     assert(revisionCount === this.revisionCount, 'the table counts all revisions', { revisionCount });
-  }
-
-  #visit(from: Uint8Array, to: RangeEnd, visit: (slot: number) => boolean): void {
-    if (to !== undefined) {
-      this.#tree.visit(from, to, visit);
-      return;
-    }
-    const slot = this.find(from);
-    if (slot !== -1) visit(slot);
   }
 
   #findOrAdd(key: Uint8Array): number {

@@ -1,10 +1,11 @@
 /** Exposes a member's internals to the lab, in pages of bounded size, as plain values. */
+import { toByteString } from '../../base/byte-string.js';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ALL_KEYS, KeyRanges, type KeySpan } from '../../base/key-ranges.js';
 import type {
   KeyRevision,
   LogEntry,
-  ReadPermissions,
+  UserPermissions,
   WatcherList,
   WatcherQuery,
   WatcherView,
@@ -14,6 +15,8 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import type { Applier } from '../apply/applier.js';
 import type { Principals } from '../calls/principals.js';
 import type { KeyIndex } from '../mvcc/key-index.js';
+import type { Mvcc } from '../mvcc/mvcc.js';
+import { rangeEndOf } from '../mvcc/range.js';
 import type { LogStorage } from '../raft/types.js';
 import { type Watcher, WatcherState } from '../watch/watcher.js';
 
@@ -21,6 +24,8 @@ import { type Watcher, WatcherState } from '../watch/watcher.js';
 const DATA_BYTES_MAX = 4_096;
 /** Maximum number of bytes read for one page, because entries may be large. */
 const PAGE_BYTES_MAX = 8 * 1024 * 1024;
+/** Maximum number of keys and revisions that one count of lags visits. The member serves no request meanwhile. */
+const COUNT_WORK_MAX = 200_000;
 
 /** The entries [from, to), newest first. Fewer if they are large. */
 export function lastEntries(log: LogStorage, from: number, to: number): LogEntry[] {
@@ -68,9 +73,41 @@ export function listWatchers(watchers: Iterable<Watcher>, revision: number, quer
   found.sort((left, right) => right.behind - left.behind);
   const views = found.slice(query.from, query.from + query.limit).map(({ watcher, delivered, behind }): WatcherView => {
     const { stream, group, start } = watcher;
-    return { streamId: stream.id, ...group.toRequestRange(), startRevision: start, revision: delivered, behind };
+    const { noPut, noDelete } = group;
+    const range = group.toRequestRange();
+    return { streamId: stream.id, ...range, startRevision: start, revision: delivered, behind, noPut, noDelete };
   });
   return { lags: new Float64Array(found.map(({ behind }) => behind)), views };
+}
+
+/**
+ * Returns how many of the revisions that each watcher is behind have an event for it. A count is undefined if this member
+ * lacks one of those revisions, or if the earlier counts have used up the work of one call.
+ */
+export function countMissedRevisions(mvcc: Mvcc, watchers: readonly WatcherView[]): (number | undefined)[] {
+  const { table } = mvcc.index;
+  let workLeft = COUNT_WORK_MAX;
+  const count = ({ key, rangeEnd, startRevision, revision, behind, noPut, noDelete }: WatcherView) => {
+    const after = Math.max(revision, startRevision - 1);
+    if (after + 1 < mvcc.compactRevision || after + behind > mvcc.currentRevision) return undefined;
+    const missed = new Set<number>();
+    mvcc.index.visitRange(key, rangeEndOf(rangeEnd), slot => {
+      for (let at = table.positionAt(slot, after + behind); at >= 0 && table.mainAt(slot, at) > after; at -= 1) {
+        if (--workLeft < 0) return false;
+        if (!(table.tombstoneAt(slot, at) ? noDelete : noPut)) missed.add(table.mainAt(slot, at));
+      }
+      return --workLeft >= 0;
+    });
+    return workLeft < 0 ? undefined : missed.size;
+  };
+  // Many clients often watch the same range.
+  const counts = new Map<string, number | undefined>();
+  return watchers.map(watcher => {
+    const { streamId, key, rangeEnd, ...position } = watcher;
+    const id = JSON.stringify([toByteString(key), toByteString(rangeEnd), position]);
+    if (!counts.has(id)) counts.set(id, count(watcher));
+    return counts.get(id);
+  });
 }
 
 /** Returns the ids of the leases whose keys all lie within `spans`. */
@@ -80,17 +117,17 @@ export function listLeases({ lessor, mvcc }: Pick<Applier, 'lessor' | 'mvcc'>, s
   return readable.coversAll ? lessor.list() : lessor.list().filter(id => lessor.slotsOf(id).every(isReadable));
 }
 
-/** Returns the keys that an encoded principal may read, or the error that rejects it. */
+/** Returns the keys that an encoded principal may read and write, or the error that rejects it. */
 export function readPermissions(
   principals: Principals,
   principal: Uint8Array | undefined,
-): ReadPermissions | EtcdErrorCode {
-  let permissions: ReadPermissions = { user: undefined, readable: [ALL_KEYS], isOutdated: false };
+): UserPermissions | EtcdErrorCode {
+  let permissions: UserPermissions = { user: undefined, readable: [ALL_KEYS], writable: [ALL_KEYS], isOutdated: false };
   const error = principals.authorize(principal && decodePrincipal(principal), (auth, _, identity) => {
     const { username: user } = identity;
     if (user === '') return EtcdErrorCode.UserEmpty;
     const isOutdated = auth.checkAuthRevision(identity) !== undefined;
-    permissions = { user, readable: auth.listReadable(user), isOutdated };
+    permissions = { user, readable: auth.listKeys(user, 'read'), writable: auth.listKeys(user, 'write'), isOutdated };
     return undefined;
   });
   return error ?? permissions;

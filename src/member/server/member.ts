@@ -19,9 +19,10 @@ import type {
   MemberBoot,
   MemberReport,
   PeerConnection,
-  ReadPermissions,
+  UserPermissions,
   WatcherList,
   WatcherQuery,
+  WatcherView,
 } from '../../transport/control.js';
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
@@ -38,7 +39,14 @@ import { WEIGHT_PER_TURN } from '../turn-limits.js';
 import { BackgroundTasks } from './background.js';
 import { CommittedEntries } from './committed.js';
 import { FileCheck } from './file-check.js';
-import { lastEntries, lastRevisions, listLeases, listWatchers, readPermissions } from './inspection.js';
+import {
+  countMissedRevisions,
+  lastEntries,
+  lastRevisions,
+  listLeases,
+  listWatchers,
+  readPermissions,
+} from './inspection.js';
 import { Leadership } from './leadership.js';
 import type { LoopMember } from './loop.js';
 import type { MemberMetrics } from './metrics.js';
@@ -293,11 +301,15 @@ export class Member implements LoopMember, PeerHandler {
     return listWatchers(this.#services.watches.watchers(), this.#open.state.applier.currentRevision, query);
   }
 
+  countMissedRevisions(watchers: readonly WatcherView[]): (number | undefined)[] {
+    return countMissedRevisions(this.#open.state.applier.mvcc, watchers);
+  }
+
   leases(readable: readonly KeySpan[]): bigint[] {
     return listLeases(this.#open.state.applier, readable);
   }
 
-  permissions(principal: Uint8Array | undefined): ReadPermissions | EtcdErrorCode | undefined {
+  permissions(principal: Uint8Array | undefined): UserPermissions | EtcdErrorCode | undefined {
     const { barrier, principals } = this.#services;
     return barrier.mayAuthorize ? readPermissions(principals, principal) : undefined;
   }

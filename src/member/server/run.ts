@@ -18,9 +18,10 @@ import type {
   MemberControl,
   MemberReport,
   PeerConnection,
-  ReadPermissions,
+  UserPermissions,
   WatcherList,
   WatcherQuery,
+  WatcherView,
 } from '../../transport/control.js';
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
@@ -146,11 +147,15 @@ export class MemberRun implements MemberControl {
     return this.#member?.watchers(query) ?? { lags: new Float64Array(), views: [] };
   }
 
+  countMissedRevisions(watchers: readonly WatcherView[]): (number | undefined)[] {
+    return this.#member?.countMissedRevisions(watchers) ?? [];
+  }
+
   leases(readable: readonly KeySpan[]): bigint[] {
     return this.#member?.leases(readable) ?? [];
   }
 
-  permissions(principal: Uint8Array | undefined): ReadPermissions | EtcdErrorCode | undefined {
+  permissions(principal: Uint8Array | undefined): UserPermissions | EtcdErrorCode | undefined {
     return this.#member?.permissions(principal);
   }
 
