@@ -5,7 +5,7 @@ import type { MetricsPage } from '../../src/lab/responses.js';
 import { STABLE_ELECTIONS, startTestLab } from '../lab/lab-fixture.js';
 import { requestLab } from '../lab/lab-request.js';
 import { leaderOf } from '../support/cluster.js';
-import { openConsole } from '../support/console.js';
+import { openConsole, setHidden } from '../support/console.js';
 import { eventually } from '../support/wait.js';
 
 test('the Metrics view has the failures, keys and actions from before it was opened and while it was hidden', async t => {
@@ -30,17 +30,14 @@ test('the Metrics view has the failures, keys and actions from before it was ope
   const { page, show, complaints } = opened;
   const waitForChart = (name: string, text: RegExp) =>
     page.getByRole('figure', { name, exact: true }).filter({ hasText: text }).waitFor();
-  const setHidden = (value: boolean) =>
-    page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${value}, configurable: true });
-      document.dispatchEvent(new Event('visibilitychange'))`);
   await show('metrics');
   await waitForChart('Failures', /1 NotFound/);
   await waitForChart('Writes', /checkpoint/);
   await waitForChart('Keys', /keys 2$/);
 
-  await setHidden(true);
+  await setHidden(page, true);
   await failAndWait('release');
-  await setHidden(false);
+  await setHidden(page, false);
   await waitForChart('Writes', /checkpoint.*release/);
   await waitForChart('Failures', /2 NotFound/);
   assert.deepEqual(complaints, []);

@@ -239,8 +239,8 @@ test('a write that exceeds the quota or lacks a permission is reported as refuse
   await page
     .locator('[type=file]')
     .setInputFiles({ name: 'a.yaml', mimeType: 'text/yaml', buffer: Buffer.from('a: 1') });
-  await click('Apply 1 change');
-  assert.equal(await outcome('refused').textContent(), 'Not imported: etcdserver: permission denied');
+  await outcome('refused').getByText('Not imported: etcdserver: permission denied: ann may not write').waitFor();
+  assert.equal(await page.getByRole('button', { name: /^Apply/ }).count(), 0);
   assert.equal(await read('a'), 'old');
 });
 

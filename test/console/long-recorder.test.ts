@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core';
 import { startTestLab } from '../lab/lab-fixture.js';
 import { requestLab } from '../lab/lab-request.js';
 import { followerOf, followersOf, startTestCluster } from '../support/cluster.js';
-import { openConsole } from '../support/console.js';
+import { openConsole, setHidden } from '../support/console.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { reservePortOf } from '../support/ports.js';
 import { eventually } from '../support/wait.js';
@@ -18,14 +18,6 @@ async function copyTest(page: Page): Promise<string> {
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
   await page.getByRole('button', { name: 'Copy the test' }).click();
   return await eventually(() => page.evaluate<string>('navigator.clipboard.readText()'));
-}
-
-/** A headless browser never hides a page. */
-async function setHidden(page: Page, isHidden: boolean): Promise<void> {
-  await page.evaluate(`
-    Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true });
-    document.dispatchEvent(new Event('visibilitychange'));
-  `);
 }
 
 test('a hidden tab records for 15 minutes, and its test makes up for the later changes', async t => {

@@ -1,6 +1,6 @@
 /** Opens the console in a real browser, and reads its headline. */
 import type { TestContext } from 'node:test';
-import type { Locator } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import type { Health } from '../../src/lab/health.js';
 import { type OpenPage, openBrowser, openPage } from './browser.js';
 import { eventually } from './wait.js';
@@ -63,4 +63,12 @@ export async function clickWhenEnabled(button: Locator): Promise<void> {
     return true;
   };
   await eventually(() => button.evaluate(tryClick));
+}
+
+/** Hides or shows a page, which a headless browser never does. */
+export async function setHidden(page: Page, isHidden: boolean): Promise<void> {
+  await page.evaluate(`
+    Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true });
+    document.dispatchEvent(new Event('visibilitychange'));
+  `);
 }

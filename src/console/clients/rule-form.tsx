@@ -34,16 +34,17 @@ export function RuleForm({ proxies }: Pick<ClusterState, 'proxies'>) {
     when: '',
     repetition: 'once',
   });
-  const { method, prefix, effect, when, repetition } = form.value;
+  const { method, prefix, proxy, effect, when, repetition } = form.value;
   const names = proxies.map(({ name }) => name);
-  const proxy = names.includes(form.value.proxy) ? form.value.proxy : '';
+  // The choice stays, because a rule without it would apply to every client.
+  const closed: Options = proxy === '' || names.includes(proxy) ? [] : [[proxy, `${proxy} (closed)`]];
   const given = Object.entries({ method, prefix, proxy, when }).filter(([, value]) => value !== '');
   const body = { ...Object.fromEntries(given), ...EFFECTS[effect], ...REPETITIONS[repetition] };
   const select = (label: string, field: keyof typeof form.value, options: Options) => (
     <label>
       {label}
       <select
-        value={{ ...form.value, proxy }[field]}
+        value={form.value[field]}
         onChange={event => (form.value = { ...form.value, [field]: event.currentTarget.value })}
       >
         {options.map(([value, text]) => (
@@ -68,14 +69,14 @@ export function RuleForm({ proxies }: Pick<ClusterState, 'proxies'>) {
           onInput={event => (form.value = { ...form.value, prefix: event.currentTarget.value })}
         />
       </label>
-      {select('Proxy', 'proxy', [['', 'any client'], ...toOptions(names)])}
+      {select('Proxy', 'proxy', [['', 'any client'], ...toOptions(names), ...closed])}
       {select('Effect', 'effect', toOptions(Object.keys(EFFECTS)))}
       {select('When', 'when', [
         ['', 'before execution'],
         ['after', 'after execution'],
       ])}
       {select('How often', 'repetition', toOptions(Object.keys(REPETITIONS)))}
-      <ActionButton action="inject" body={body}>
+      <ActionButton action="inject" body={body} disabled={closed.length > 0}>
         Add the rule
       </ActionButton>
     </fieldset>

@@ -36,7 +36,8 @@ export function Recorder(state: ClusterState) {
 }
 
 function ClusterActions(state: ClusterState) {
-  const { checkpoint, clock, members } = state;
+  const { checkpoints, clock, members } = state;
+  const latest = checkpoints.at(-1);
   const seconds = useSignal(60);
   const incident = useSignal<IncidentName>('restart');
   return (
@@ -66,9 +67,11 @@ function ClusterActions(state: ClusterState) {
           </ActionButton>
         </ActionPicker>
         <ActionButton action="checkpoint">Take a checkpoint</ActionButton>
-        {checkpoint !== null && (
+        {latest !== undefined && (
           <>
-            <ActionButton action="restore">Restore the checkpoint</ActionButton>
+            <ActionButton action="restore" disabled={latest.obstacle !== undefined}>
+              Restore the checkpoint
+            </ActionButton>
             <ActionButton action="release">Release the checkpoint</ActionButton>
           </>
         )}

@@ -15,9 +15,10 @@ export function Storage(state: ClusterState) {
       <Usage {...state} />
       {checkpoints.length > 0 && (
         <ul class="facts" aria-label="Checkpoints">
-          {checkpoints.map(({ name, revision }) => (
+          {checkpoints.map(({ name, revision, obstacle }) => (
             <li key={name}>
               Checkpoint <b>{name}</b> at revision {formatCount(revision)}
+              {obstacle !== undefined && ` cannot be restored: ${obstacle}`}
             </li>
           ))}
         </ul>

@@ -2,8 +2,15 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
-import { type DeletedKeys, findQuestion, type Question } from '../format/questions.js';
+import {
+  type DeletedKeys,
+  findDueSeconds,
+  findQuestion,
+  type Question,
+  type QuestionContext,
+} from '../format/questions.js';
 import { formatActionLine, LANGUAGES, type Language } from '../format/recording.js';
+import { countDueLeases } from '../lab/due-leases.js';
 import { pendingActions, runAction } from '../lab/run-action.js';
 import { state } from '../lab/store.js';
 import { askFirst } from './confirm.js';
@@ -20,16 +27,24 @@ export function setLanguage(selected: Language): void {
   localStorage.setItem(LANGUAGE_STORAGE_KEY, selected);
 }
 
-function findCurrentQuestion(action: ActionName, body: AnyBody, keys?: DeletedKeys): Question | undefined {
-  return state.value === null ? undefined : findQuestion(action, body, { state: state.value, nowMs: Date.now(), keys });
+function findCurrentQuestion(
+  action: ActionName,
+  body: AnyBody,
+  losses: Pick<QuestionContext, 'keys' | 'due'> = {},
+): Question | undefined {
+  return state.value === null
+    ? undefined
+    : findQuestion(action, body, { state: state.value, nowMs: Date.now(), ...losses });
 }
 
 /** Runs an action. A destructive one runs only if the user confirms. */
 async function confirmAndRun(action: ActionName, body: AnyBody, keys?: DeletedKeys): Promise<void> {
+  const seconds = findDueSeconds(action, body);
+  const due = seconds === undefined ? undefined : await countDueLeases(seconds).catch((error: Error) => error);
   let confirmed: Question | undefined;
   for (;;) {
     // While the dialog is open, another client may take or release a checkpoint, so that another one would be lost.
-    const question = findCurrentQuestion(action, body, keys);
+    const question = findCurrentQuestion(action, body, { keys, due });
     if (question === undefined || (question.title === confirmed?.title && question.subject === confirmed.subject))
       break;
     if (!(await askFirst(question))) return;

@@ -2,15 +2,22 @@
 import { signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import type { Question } from '../format/questions.js';
+import { ConfirmButton } from './confirm-button.js';
 
 const pending = signal<{ readonly question: Question; readonly resolve: (isConfirmed: boolean) => void } | null>(null);
 
 /** Opens the dialog, and resolves with true if the user confirms. */
 export function askFirst(question: Question): Promise<boolean> {
-  pending.value?.resolve(false);
+  cancelQuestion();
   return new Promise(resolve => {
     pending.value = { question, resolve };
   });
+}
+
+/** Closes the dialog, if it is open, as if the user had canceled it. */
+export function cancelQuestion(): void {
+  pending.peek()?.resolve(false);
+  pending.value = null;
 }
 
 export function ConfirmDialog() {
@@ -33,9 +40,9 @@ export function ConfirmDialog() {
         <button type="button" onClick={() => answer(false)}>
           Cancel
         </button>
-        <button type="button" class="danger" onClick={() => answer(true)}>
+        <ConfirmButton subject={asked} class="danger" onConfirm={() => answer(true)}>
           {verb}
-        </button>
+        </ConfirmButton>
       </div>
     </dialog>
   );

@@ -2,7 +2,7 @@
 import { utf8Decode, utf8Encode } from '../../base/bytes.js';
 import { escapeCodePoint, quote } from '../../base/escape.js';
 import { readField } from '../../base/json-bytes.js';
-import type { KeyName } from '../../lab/responses.js';
+import type { KeyName, Lease } from '../../lab/responses.js';
 import { decodeBase64, encodeBase64, escapeBytes, unescapeBytes } from './bytes.js';
 
 const SLASH = 0x2f;
@@ -72,4 +72,10 @@ export const toKeyQuery = ({ key, key64 }: KeyName): Record<string, string> =>
 export function parseKeyQuery({ key, key64 }: Readonly<Record<string, string>>): KeyName | undefined {
   if (key64 !== undefined) return { key64 };
   return key === undefined ? undefined : { key };
+}
+
+/** Returns the keys that the lab has listed for a lease, and the number of all its keys. */
+export function listLeaseKeys({ keys, keys64 = [], keyCount }: Lease): { names: KeyName[]; count: number } {
+  const names = [...keys.map(key => ({ key })), ...keys64.map(key64 => ({ key64 }))];
+  return { names, count: keyCount ?? names.length };
 }

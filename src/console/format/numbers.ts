@@ -1,4 +1,4 @@
-/** Formats numbers and durations for display. */
+/** Formats numbers, durations and times for display. */
 
 const numberFormat = new Intl.NumberFormat('en-US');
 
@@ -20,3 +20,11 @@ export function formatDuration(seconds: number): string {
   const left = Math.floor((whole % size) / (unit === 'h' ? 60 : 1));
   return `${Math.floor(whole / size)} ${unit}${left > 0 ? ` ${left} ${rest}` : ''}`;
 }
+
+const TIME_FIELDS = { hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23' } as const;
+const secondsFormat = new Intl.DateTimeFormat('en-US', TIME_FIELDS);
+const msFormat = new Intl.DateTimeFormat('en-US', { ...TIME_FIELDS, fractionalSecondDigits: 3 });
+
+/** Formats milliseconds since 1970 as the local time of day: `14:03:09` or `14:03:09.120`. */
+export const formatTime = (atMs: number, { hasMs = false } = {}): string =>
+  (hasMs ? msFormat : secondsFormat).format(atMs);

@@ -24,17 +24,35 @@ export interface DeletedKeys {
   readonly count: number;
 }
 
+/** The leases that an action may end, with their keys. */
+export interface DueLeases extends DeletedKeys {
+  readonly leases: number;
+  /** Whether there may be others, which were not read or which the user may not see. */
+  readonly isPartial: boolean;
+}
+
 /** The facts from which a question names what is lost. */
 export interface QuestionContext {
-  readonly state: Pick<ClusterState, 'revision' | 'compactRevision' | 'checkpoints' | 'backupRevision'>;
+  readonly state: Pick<
+    ClusterState,
+    'revision' | 'compactRevision' | 'checkpoints' | 'backupRevision' | 'backupObstacle' | 'members'
+  >;
   /** In milliseconds since 1970. */
   readonly nowMs: number;
   /** For `revoke`: the keys of the lease. */
   readonly keys?: DeletedKeys | undefined;
+  /** For an action that ends leases: those leases, or the error that has prevented their count. */
+  readonly due?: DueLeases | Error | undefined;
 }
 
-const NAMED_KEYS_MAX = 5;
+export const NAMED_KEYS_MAX = 5;
 const KEY_LENGTH_MAX = 120;
+
+/** Returns the remaining TTL in seconds up to which an action ends leases; undefined if it ends none. */
+export function findDueSeconds(action: ActionName, body: AnyBody): number | undefined {
+  if (action === 'advance') return Number(body.seconds);
+  return action === 'incident' && body.name === 'lose-leases' ? Number.POSITIVE_INFINITY : undefined;
+}
 
 /** Returns the question for an action, or undefined if the action is not destructive. */
 export function findQuestion(action: ActionName, body: AnyBody, context: QuestionContext): Question | undefined {
@@ -55,7 +73,11 @@ export function findQuestion(action: ActionName, body: AnyBody, context: Questio
         'It stops at once, as after kill -9. Its data remain, and you can start it again.',
       );
     case 'remove':
-      return ask('Remove', `${member}`, 'It leaves the cluster permanently.');
+      return ask(
+        'Remove',
+        `${member}`,
+        `It leaves the cluster permanently.${describeLostCheckpoints(member, context)}`,
+      );
     case 'incident':
       return {
         ...ask('Cause', `the incident ${body.name}`, describeIncident(body.name as IncidentName, context)),
@@ -77,7 +99,8 @@ export function findQuestion(action: ActionName, body: AnyBody, context: Questio
     case 'close-proxy':
       return ask('Close', `proxy ${body.name}`, 'Its clients lose their connections, and its endpoints are gone.');
     case 'advance': {
-      const consequence = 'Leases without keep-alive may expire, which deletes their keys.';
+      const effect = 'The leases that are due by then expire, unless a client keeps them alive.';
+      const consequence = `${effect} ${describeDue('may delete', context)}`;
       return ask('Advance', `the clock by ${formatDuration(Number(seconds))}`, consequence);
     }
     case 'disk':
@@ -91,7 +114,13 @@ export function findQuestion(action: ActionName, body: AnyBody, context: Questio
 }
 
 function describeIncident(name: IncidentName, context: QuestionContext): string {
-  if (name === 'restore-backup') return `All members restart, and no watch is told. ${describeBackup(context)}`;
+  if (name === 'restore-backup') {
+    const { backupObstacle } = context.state;
+    if (backupObstacle !== undefined)
+      return `It will fail, because its checkpoint cannot be restored: ${backupObstacle}.`;
+    return `All members restart, and no watch is told. ${describeBackup(context)}`;
+  }
+  if (name === 'lose-leases') return `All leases expire. ${describeDue('deletes', context)}`;
   const { effect } = INCIDENTS[name];
   if (name !== 'compact-watches') return effect;
   const { compactRevision, revision } = context.state;
@@ -127,6 +156,19 @@ function describeLaterChanges(revision: number, { state }: QuestionContext): str
   return `Every later write is lost (${revisions} so far), as are later leases, users and members.`;
 }
 
+/** Returns the sentences, each after a space, about the checkpoints whose restore needs the member `name`. */
+function describeLostCheckpoints(name: unknown, { state }: QuestionContext): string {
+  const { checkpoints, members, backupRevision } = state;
+  const id = members.find(member => member.name === name)?.id ?? '';
+  const lost = checkpoints.filter(({ memberIds, obstacle }) => obstacle === undefined && memberIds?.includes(id));
+  const hasOthers = backupRevision !== undefined && !checkpoints.some(({ revision }) => revision === backupRevision);
+  const names = `${lost.length === 1 ? 'Checkpoint' : 'Checkpoints'} ${formatList(lost.map(({ name }) => name))}`;
+  return (
+    (lost.length > 0 ? ` ${names} can then no longer be restored.` : '') +
+    (hasOthers ? ' A checkpoint that the program has taken with this member can then no longer be restored.' : '')
+  );
+}
+
 const describeRelease = (checkpoint: CheckpointState, context: QuestionContext): string =>
   `Checkpoint ${describeCheckpoint(checkpoint, context)}, is lost, and can no longer be restored.`;
 
@@ -137,11 +179,25 @@ const describeCheckpoint = ({ name, revision, createdAt }: CheckpointState, { no
 function describeRevoke({ keys }: QuestionContext): string {
   if (keys === undefined) return 'The keys that are attached to it are deleted.';
   if (keys.count === 0) return 'No key is attached to it. Its client can no longer renew it.';
+  return describeKeys(`This deletes ${plural(keys.count, 'key')}`, keys);
+}
+
+function describeDue(verb: string, { due }: QuestionContext): string {
+  if (due === undefined || due instanceof Error) {
+    return `This ${verb} their keys${due === undefined ? '' : `, which cannot be counted: ${due.message}`}.`;
+  }
+  const { count, leases, isPartial } = due;
+  if (count === 0 && !isPartial) return 'At present, this deletes no key.';
+  const amount = `${isPartial ? 'at least ' : ''}${plural(count, 'key')} of ${plural(leases, 'lease')}`;
+  return describeKeys(`At present, this ${verb} ${amount}`, due);
+}
+
+/** Completes the sentence `start` with the first keys. */
+function describeKeys(start: string, keys: DeletedKeys): string {
   const names = keys.names
     .slice(0, NAMED_KEYS_MAX)
     .map(name => (name.length > KEY_LENGTH_MAX ? `${name.slice(0, KEY_LENGTH_MAX)}…` : name));
-  const deleted = `This deletes ${plural(keys.count, 'key')}`;
-  if (names.length === 0) return `${deleted}.`;
+  if (names.length === 0) return `${start}.`;
   const others = keys.count > names.length ? [`${formatCount(keys.count - names.length)} more`] : [];
-  return `${deleted}: ${formatList([...names, ...others])}.`;
+  return `${start}: ${formatList([...names, ...others])}.`;
 }

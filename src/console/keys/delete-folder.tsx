@@ -4,6 +4,7 @@ import { useLayoutEffect } from 'preact/hooks';
 import { plural } from '../../base/prose.js';
 import { askFirst } from '../components/confirm.js';
 import { formatName } from '../format/names.js';
+import { state } from '../lab/store.js';
 import { describeRefusal, type Outcome, OutcomeMessage, runWrite } from './outcome.js';
 import { page } from './pages.js';
 import { countKeys, deleteFolder } from './transactions.js';
@@ -30,12 +31,15 @@ export function DeleteFolder({ folder, onDeleted }: DeleteFolderProps) {
   }, [listed]);
 
   const confirmAndDelete = async (): Promise<void> => {
+    const restores = state.peek()?.restores;
     const counted = await countKeys(folder).catch((error: Error) => error);
     if (counted instanceof Error) {
       if (outcome.value?.kind !== 'unknown') outcome.value = describeRefusal('Not deleted', counted);
     } else if (counted.count === 0) outcome.value = EMPTY;
     else if (await confirm(folder, counted.count)) {
-      await runWrite(outcome, 'delete', async () => {
+      await runWrite(outcome, 'delete', formatName(folder), async () => {
+        // After a restore, a later write may have an earlier revision.
+        if (state.peek()?.restores !== restores) return CONFLICT;
         const count = await deleteFolder(folder, counted.revision);
         return count === undefined ? CONFLICT : { kind: 'done', message: `Deleted ${plural(count, 'key')}.` };
       });

@@ -5,13 +5,14 @@ import { equalBytes, utf8Decode, utf8Encode } from '../../base/bytes.js';
 import { breaksJson } from '../../base/json-text.js';
 import type { KeyName } from '../../lab/responses.js';
 import { askFirst } from '../components/confirm.js';
+import { ConfirmButton } from '../components/confirm-button.js';
 import { toStoredText } from '../format/editor-text.js';
 import { formatKey } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { formatValue, type ValueFormat } from '../format/values.js';
 import { type Draft, discardDraft } from './drafts.js';
 import { type Outcome, OutcomeMessage, runWrite } from './outcome.js';
-import { readKey, type StoredKey, writeKey } from './transactions.js';
+import { isSameState, readKey, type StoredKey, writeKey } from './transactions.js';
 import { Value } from './value.js';
 import { ValueField } from './value-field.js';
 
@@ -60,16 +61,15 @@ export function Editor({ name, draft, label, children, onInput, onCancel, onSave
     const wasUnknown = outcome.value?.kind === 'unknown';
     base.value = over;
     conflict.value = null;
-    await runWrite(outcome, 'save', async () => {
-      const current = await writeKey(name, over.revision, text);
+    await runWrite(outcome, 'save', formatKey(name), async () => {
+      const current = await writeKey(name, over, text);
       return current === undefined ? finish() : handleChange(current, wasUnknown);
     });
   };
   const recheck = async (): Promise<void> => {
     const unknown = outcome.value;
     const current = await readKey(name);
-    if (outcome.value === unknown && current.revision !== base.value.revision)
-      outcome.value = handleChange(current, true);
+    if (outcome.value === unknown && !isSameState(current, base.value)) outcome.value = handleChange(current, true);
   };
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
@@ -118,7 +118,7 @@ function describeChange(base: StoredKey, current: StoredKey): string {
   return `the key was ${current.revision === 0 ? 'deleted' : 'modified'} after you opened it.`;
 }
 
-/** Shows the value that has prevented a save. Its button is not where Save is, so that a double click cannot reach it. */
+/** Shows the value that has prevented a save. */
 function Conflict({ current, onSave }: { current: StoredKey; onSave: (over: StoredKey) => Promise<void> }) {
   const shown = useMemo(() => formatValue(current.value)[0] as ValueFormat, [current]);
   const revision = `revision ${formatCount(current.revision)}`;
@@ -127,9 +127,9 @@ function Conflict({ current, onSave }: { current: StoredKey; onSave: (over: Stor
     <section aria-label="Stored value">
       <h3>{exists ? `Stored at ${revision}` : 'Stored'}</h3>
       {exists ? <Value {...shown} /> : <p class="empty">The key does not exist.</p>}
-      <button type="button" class="destructive" onClick={() => void onSave(current)}>
+      <ConfirmButton subject={current} class="destructive" onConfirm={() => void onSave(current)}>
         {exists ? `Save over ${revision}` : 'Create the key again'}
-      </button>
+      </ConfirmButton>
     </section>
   );
 }

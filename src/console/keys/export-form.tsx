@@ -3,8 +3,9 @@ import { useSignal } from '@preact/signals';
 import { plural } from '../../base/prose.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { send } from '../lab/api.js';
-import { describeRefusal, type Outcome, OutcomeMessage } from './outcome.js';
-import type { Scope } from './pages.js';
+import { findSizeRefusal } from './import-form.js';
+import { describeRefusal, type Outcome, OutcomeMessage, reportOutcome } from './outcome.js';
+import type { Query, Scope } from './pages.js';
 
 const FORMATS = ['YAML', 'JSON'] as const;
 /** The browser reads a download after the click has returned. */
@@ -20,16 +21,10 @@ export function ExportForm({ prefix, prefixQuery, listLink }: Scope) {
     const name = `${prefixQuery.prefix?.match(/\w+/g)?.join('-') ?? 'keys'}.${format}`;
     isBusy.value = true;
     outcome.value = null;
-    try {
-      const response = await send(`/lab/export?${new URLSearchParams({ ...prefixQuery, format })}`);
-      download(await response.blob(), name);
-      const count = (header: string): number => Number(response.headers.get(header));
-      const omitted = count('Kvorum-Leased') === 0 ? '' : ` Left out ${plural(count('Kvorum-Leased'), 'leased key')}.`;
-      const message = `Exported ${plural(count('Kvorum-Exported'), 'key')} to ${name}.${omitted}`;
-      outcome.value = { kind: 'done', message };
-    } catch (error) {
-      outcome.value = describeRefusal('Not exported', error as Error);
-    }
+    const exporting = exportFile(name, { ...prefixQuery, format }).catch(error =>
+      describeRefusal('Not exported', error),
+    );
+    await reportOutcome(outcome, name, exporting);
     isBusy.value = false;
   };
   return (
@@ -50,6 +45,20 @@ export function ExportForm({ prefix, prefixQuery, listLink }: Scope) {
       <OutcomeMessage outcome={outcome} />
     </form>
   );
+}
+
+async function exportFile(name: string, query: Query): Promise<Outcome> {
+  const response = await send(`/lab/export?${new URLSearchParams(query)}`);
+  const contents = await response.blob();
+  download(contents, name);
+  const count = (header: string): number => Number(response.headers.get(header));
+  const refusal = findSizeRefusal('the file', contents.size);
+  const sentences = [
+    `Exported ${plural(count('Kvorum-Exported'), 'key')} to ${name}.`,
+    count('Kvorum-Leased') > 0 && `Left out ${plural(count('Kvorum-Leased'), 'leased key')}.`,
+    refusal !== undefined && `The console cannot import it, because ${refusal}.`,
+  ];
+  return { kind: 'done', message: sentences.filter(Boolean).join(' ') };
 }
 
 function download(contents: Blob, name: string): void {

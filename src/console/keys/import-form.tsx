@@ -6,6 +6,7 @@ import { IMPORT_BYTES_MAX } from '../../lab/queries.js';
 import type { ImportReport } from '../../lab/responses.js';
 import { formatSize } from '../../lab/space.js';
 import { askFirst } from '../components/confirm.js';
+import { ConfirmButton } from '../components/confirm-button.js';
 import { formatKey } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { ApiError, request } from '../lab/api.js';
@@ -17,6 +18,13 @@ import type { Query, Scope } from './pages.js';
 interface ChosenFile {
   readonly name: string;
   readonly contents: ArrayBuffer;
+}
+
+/** Returns why the form refuses a file of this size, or undefined if it accepts the file. */
+export function findSizeRefusal(name: string, bytes: number): string | undefined {
+  return bytes > IMPORT_BYTES_MAX
+    ? `${name} exceeds ${formatSize(IMPORT_BYTES_MAX)}; load it with kvorum import`
+    : undefined;
 }
 
 export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope & { readonly onImported: () => void }) {
@@ -53,9 +61,8 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
     outcome.value = null;
     try {
       if (chosen === undefined) return;
-      if (chosen.size > IMPORT_BYTES_MAX) {
-        throw new Error(`${chosen.name} exceeds ${formatSize(IMPORT_BYTES_MAX)}; load it with kvorum import`);
-      }
+      const refusal = findSizeRefusal(chosen.name, chosen.size);
+      if (refusal !== undefined) throw new Error(refusal);
       file.value = { name: chosen.name, contents: await chosen.arrayBuffer() };
     } catch (error) {
       outcome.value = describeRefusal('Not imported', error as Error);
@@ -72,7 +79,7 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
     if (chosen === null || (losses.length > 0 && !(await askFirst(question)))) return;
     preview.value = null;
     isImporting.value = true;
-    await runWrite(outcome, 'import', async () => {
+    await runWrite(outcome, 'import', chosen.name, async () => {
       const imported = await send(chosen, { plan });
       recordGap('an import is not recorded');
       return describeReport('Imported', imported);
@@ -111,9 +118,9 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
       {report !== null && <Changes {...report} />}
       <div class="row">
         {report !== null && countChanges(report) > 0 && (
-          <button type="button" class="primary" onClick={() => void apply(report)}>
+          <ConfirmButton subject={report} class="primary" onConfirm={() => void apply(report)}>
             Apply {plural(countChanges(report), 'change')}
-          </button>
+          </ConfirmButton>
         )}
         {report === null && file.value !== null && outcome.value?.kind !== 'pending' && (
           <button type="button" onClick={() => void compare()}>

@@ -8,12 +8,12 @@ import { formatField, formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { request } from '../lab/api.js';
 import { useRefresh } from '../lab/refresh.js';
-import { discardDraft, findEdit, isChanged, startEdit } from './drafts.js';
+import { ABSENT_KEY, discardDraft, findEdit, isChanged, startEdit } from './drafts.js';
 import { Editor } from './editor.js';
 import { type Outcome, OutcomeMessage, runWrite } from './outcome.js';
 import { useRetry } from './retry.js';
 import { RevisionPanel } from './revision.js';
-import { readKey, writeKey } from './transactions.js';
+import { isSameState, readKey, type StoredKey, writeKey } from './transactions.js';
 
 interface KeyProps {
   readonly name: KeyName;
@@ -26,7 +26,7 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
   const history = useSignal<HistoryPage | null>(null);
   const loadError = useSignal<Error | null>(null);
   const deletion = useSignal<Outcome | null>(null);
-  const deletedRevision = useRef(0);
+  const deleted = useRef(ABSENT_KEY);
   /** The displayed revision and the base of the diff. By default, the newest revision and no diff. */
   const selected = useSignal<number | undefined>(undefined);
   const base = useSignal<number | undefined>(undefined);
@@ -89,12 +89,12 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
     showLatest();
     onSaved();
   };
-  const remove = async (revision: number): Promise<void> => {
+  const remove = async (seen: StoredKey): Promise<void> => {
     const consequence = 'Its earlier revisions remain readable until the next compaction.';
     if (!(await askFirst({ title: `Delete ${formatKey(name)}`, verb: 'Delete', consequence }))) return;
-    deletedRevision.current = revision;
-    await runWrite(deletion, 'delete', async () => {
-      const stored = await writeKey(name, revision, undefined);
+    deleted.current = seen;
+    await runWrite(deletion, 'delete', formatKey(name), async () => {
+      const stored = await writeKey(name, seen, undefined);
       saved();
       if (stored === undefined || stored.revision === 0) return null;
       return { kind: 'conflict', message: 'Not deleted: the key was modified after you opened it.' };
@@ -102,7 +102,7 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
   };
   const recheckDeletion = async (): Promise<void> => {
     // The deletion cannot be applied anymore, and the history shows whether it was.
-    const isDecided = (await readKey(name)).revision !== deletedRevision.current;
+    const isDecided = !isSameState(await readKey(name), deleted.current);
     if (isDecided && deletion.value?.kind === 'unknown') deletion.value = null;
   };
   const dismissFailure = (): void => {
@@ -185,7 +185,7 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
                   dismissFailure();
                   startEdit(name, stored, text);
                 }}
-                onDelete={() => void remove(current.revision)}
+                onDelete={stored => void remove(stored)}
               />
             )}
           </div>

@@ -3,7 +3,7 @@
  *
  * The route holds the prefix and the search. Typing, opening a folder and following a link all change the route.
  */
-import { useEffect } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { encodeField, readField } from '../../base/json-bytes.js';
 import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
@@ -25,7 +25,7 @@ import { ExportForm } from './export-form.js';
 import { ImportForm } from './import-form.js';
 import { Key } from './key.js';
 import { Breadcrumbs, Items } from './list.js';
-import { loadError, loadPages, type Query } from './pages.js';
+import { clearPages, loadError, loadPages, type Query } from './pages.js';
 import { useRetry } from './retry.js';
 
 /** A search reads every value, so it waits for a pause in the typing. */
@@ -42,12 +42,17 @@ export function Keys(state: ClusterState) {
   const searchQuery = search === '' ? {} : { search };
   const listQuery = { ...prefixQuery, ...searchQuery };
   const openKey = parseKeyQuery(query);
-  useEffect(() => {
-    const timer = setTimeout(() => void loadPages(listQuery, 1), search === '' ? 0 : SEARCH_DEBOUNCE_MS);
+  // A write may finish after the user has changed the query.
+  const latestQuery = useRef(listQuery);
+  latestQuery.current = listQuery;
+  const load = (): Promise<void> => loadPages(latestQuery.current);
+  useLayoutEffect(() => {
+    clearPages();
+    const timer = setTimeout(load, search === '' ? 0 : SEARCH_DEBOUNCE_MS);
     return () => clearTimeout(timer);
   }, [prefix, search]);
-  useRefresh(() => loadPages(listQuery).then(() => loadError.value));
-  useRetry(loadError.value, () => loadPages(listQuery));
+  useRefresh(() => load().then(() => loadError.value));
+  useRetry(loadError.value, load);
   const form = Object.keys(FORMS).find(name => name in query);
   useEffect(() => {
     if (form === undefined && openKey === undefined) return;
@@ -56,7 +61,7 @@ export function Keys(state: ClusterState) {
     scrollTo(0, 0);
   }, [form, openKey && formatKey(openKey)]);
 
-  const refresh = (): void => void loadPages(listQuery);
+  const refresh = (): void => void load();
   const panelQuery = form === undefined ? openKey && toKeyQuery(openKey) : { [form]: '' };
   const filter = (next: Query): void => replaceRoute('keys', { ...panelQuery, ...next });
   const listLink = linkTo('keys', listQuery);

@@ -37,7 +37,7 @@ function describeCount(): string {
 }
 
 export function Items() {
-  if (page.value === null) return null;
+  if (page.value === null) return <p class="empty">Loading …</p>;
   const { items, count, query } = page.value;
   const { search } = query;
   const hasMore = findCursor(page.value) !== undefined;

@@ -1,11 +1,13 @@
 /** Runs the writes of the Keys view, and shows their progress and outcome for as long as it is true. */
-import { computed, type Signal, useSignalEffect } from '@preact/signals';
+import { computed, type Signal, signal, useSignalEffect } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
 import { assessHealth } from '../../lab/health.js';
 import { classifyFailure, isTransient } from '../format/failures.js';
 import { ApiError } from '../lab/api.js';
 import { connection } from '../lab/connection.js';
 import { recordGap } from '../lab/recorder.js';
 import { useRefresh } from '../lab/refresh.js';
+import { session } from '../lab/session.js';
 import { state } from '../lab/store.js';
 
 /** The state of a request. A write with a `conflict`, or one that was `refused`, has changed nothing. */
@@ -28,10 +30,50 @@ export function describeRefusal(failed: string, error: Error): Outcome {
   return { kind: 'refused', message: `${failed}: ${error.message}`, isTemporary };
 }
 
-/** Runs `write`, which resolves with the outcome to show, if any. Does nothing while an earlier write is pending. */
+/** The outcomes whose form is on the screen. */
+const displayed = new WeakSet<Signal<Outcome | null>>();
+/** The outcomes that have arrived after the user had left their form. */
+const unseen = signal<readonly Outcome[]>([]);
+// The next session may not be permitted to see their keys.
+session.subscribe(() => (unseen.value = []));
+
+/**
+ * Sets `outcome` to the result of `request`. If the user has left the form by then, every view shows the result after
+ * `subject`, which is a key or a file name.
+ */
+export async function reportOutcome(
+  outcome: Signal<Outcome | null>,
+  subject: string,
+  request: Promise<Outcome | null>,
+): Promise<void> {
+  const requester = session.peek();
+  const result = await request;
+  outcome.value = result;
+  if (result === null || displayed.has(outcome)) return;
+  const message = session.peek() === requester ? `${subject}: ${result.message}` : result.message;
+  unseen.value = [...unseen.value, { ...result, message }];
+}
+
+export function UnseenOutcomes() {
+  return (
+    <div role="status" aria-label="Results of closed forms">
+      {unseen.value.map(outcome => (
+        <p key={outcome} class="notice" data-level={outcome.kind === 'done' ? 'healthy' : 'degraded'}>
+          {outcome.message}{' '}
+          <button type="button" onClick={() => (unseen.value = unseen.value.filter(other => other !== outcome))}>
+            Dismiss
+          </button>
+        </p>
+      ))}
+    </div>
+  );
+}
+
+/** Runs `write`, and reports the outcome with which it resolves, if any. Does nothing while an earlier write is pending. */
 export async function runWrite(
   outcome: Signal<Outcome | null>,
   name: keyof typeof WRITES,
+  subject: string,
   write: () => Promise<Outcome | null>,
 ): Promise<void> {
   const { pending, failed, unknown } = WRITES[name];
@@ -41,7 +83,7 @@ export async function runWrite(
   // A request that fails to connect cannot be told from one whose response is lost.
   const writing =
     connection.value === 'live' ? write() : Promise.reject(new ApiError(0, 'unsent', 'no connection to the server'));
-  outcome.value = await writing.catch((error: Error): Outcome => {
+  const result = writing.catch((error: Error): Outcome => {
     const kind = error instanceof ApiError ? classifyFailure(error) : 'unknown';
     if (kind === 'conflict') return { kind, message: error.message };
     // A refusal says nothing about the earlier attempt.
@@ -50,6 +92,7 @@ export async function runWrite(
     const isLost = error instanceof ApiError && error.status === 0;
     return { kind: 'unknown', message: `${unknown}: ${isLost ? 'no response has arrived' : error.message}` };
   });
+  await reportOutcome(outcome, subject, result);
 }
 
 const isAvailable = computed(
@@ -64,6 +107,10 @@ interface OutcomeMessageProps {
 
 /** Shows an outcome. A temporary refusal ends when the cluster recovers, or when its form is opened again. */
 export function OutcomeMessage({ outcome, onRecheck }: OutcomeMessageProps) {
+  useLayoutEffect(() => {
+    displayed.add(outcome);
+    return () => displayed.delete(outcome);
+  }, [outcome]);
   useSignalEffect(() => {
     if (isAvailable.value && outcome.peek()?.isTemporary === true) outcome.value = null;
   });

@@ -24,12 +24,16 @@ let latestRequest = 0;
 /** The number of pages to show. A reload fetches all of them, because a change may be on any page. */
 let pageCount = 1;
 
-// The next session may not be permitted to see the keys.
-session.subscribe(() => {
+/** Forgets the pages and the error, and ignores the responses that are on their way. */
+export function clearPages(): void {
   latestRequest += 1;
+  pageCount = 1;
   page.value = null;
   loadError.value = null;
-});
+}
+
+// The next session may not be permitted to see the keys.
+session.subscribe(clearPages);
 
 export function findCursor({ next, next64 }: KeyPage): Query | undefined {
   if (next64 !== undefined) return { from64: next64 };
@@ -56,7 +60,9 @@ export async function loadPages(query: Query, count = pageCount): Promise<void> 
     page.value = { ...last, items, searched, query };
     loadError.value = null;
   } catch (error) {
-    if (requestId === latestRequest) loadError.value = error as Error;
+    if (requestId !== latestRequest) return;
+    page.value = null;
+    loadError.value = error as Error;
   }
 }
 

@@ -21,7 +21,7 @@ interface RevisionPanelProps {
   /** Whether the value can be edited and deleted. */
   readonly isWritable: boolean;
   readonly onEdit: (stored: StoredKey, text: EditorText) => void;
-  readonly onDelete: () => void;
+  readonly onDelete: (stored: StoredKey) => void;
 }
 
 export function RevisionPanel({ current, others, base, isWritable, onEdit, onDelete }: RevisionPanelProps) {
@@ -89,7 +89,7 @@ export function RevisionPanel({ current, others, base, isWritable, onEdit, onDel
             </button>
           )}
           {isWritable && (
-            <button type="button" class="destructive" onClick={onDelete}>
+            <button type="button" class="destructive" onClick={() => onDelete({ revision, value: bytes })}>
               Delete
             </button>
           )}

@@ -1,5 +1,5 @@
 /** The reads and compare-and-swap writes of the Keys view, through etcd's JSON gateway. */
-import { utf8Decode } from '../../base/bytes.js';
+import { equalBytes, utf8Decode, utf8Encode } from '../../base/bytes.js';
 import type { KeyName } from '../../lab/responses.js';
 import { decodeBase64, encodeBase64 } from '../format/bytes.js';
 import { toGatewayKey } from '../format/names.js';
@@ -29,27 +29,40 @@ interface TxnResponse {
   }[];
 }
 
+/** A transaction with values of this size in total is below etcd's default limit for a request, 1.5 MiB. */
+const VALUE_BYTES_MAX = 1024 * 1024;
+
+/** Compares the values too, because a restored checkpoint or a new cluster uses the same revisions again. */
+export const isSameState = (left: StoredKey, right: StoredKey): boolean =>
+  left.revision === right.revision && equalBytes(left.value, right.value);
+
 /** Returns the current state of a key. */
 export async function readKey(name: KeyName): Promise<StoredKey> {
   return toStoredKey(await request<RangeResponse>('/v3/kv/range', { key: toGatewayKey(name) }));
 }
 
 /**
- * Puts `text`, or deletes the key if `text` is undefined. If the key's mod revision is not `revision`, writes nothing and
- * returns the key's state.
+ * Puts `text`, or deletes the key if `text` is undefined. If the key's state is not `seen`, writes nothing and
+ * returns that state.
  */
 export async function writeKey(
   name: KeyName,
-  revision: number,
+  seen: StoredKey,
   text: string | undefined,
 ): Promise<StoredKey | undefined> {
+  const { revision } = seen;
   const key = toGatewayKey(name);
   const write =
     text === undefined
       ? { request_delete_range: { key } }
       : { request_put: { key, value: encodeBase64(text), ...(revision === 0 ? {} : { ignore_lease: true }) } };
-  const comparison = { key, target: 'MOD', result: 'EQUAL', mod_revision: String(revision) };
-  const { succeeded, responses } = await transact(comparison, write, [{ request_range: { key } }]);
+  const compare: object[] = [{ key, target: 'MOD', result: 'EQUAL', mod_revision: String(revision) }];
+  if (seen.value.length + utf8Encode(text ?? '').length > VALUE_BYTES_MAX) {
+    // The request may have no room for both values.
+    const current = await readKey(name);
+    if (!isSameState(current, seen)) return current;
+  } else if (revision !== 0) compare.push({ key, target: 'VALUE', result: 'EQUAL', value: encodeBase64(seen.value) });
+  const { succeeded, responses } = await transact(compare, write, [{ request_range: { key } }]);
   if (succeeded !== true) return toStoredKey(responses?.[0]?.response_range);
   recordWrite(name.key, text === undefined ? {} : { value: text });
   return undefined;
@@ -65,15 +78,18 @@ export async function countKeys(folder: Uint8Array): Promise<{ count: number; re
 export async function deleteFolder(folder: Uint8Array, revision: number): Promise<number | undefined> {
   const range = toRange(folder);
   const comparison = { ...range, target: 'MOD', result: 'LESS', mod_revision: String(revision + 1) };
-  const { succeeded, responses } = await transact(comparison, { request_delete_range: range });
+  const { succeeded, responses } = await transact([comparison], { request_delete_range: range });
   if (succeeded !== true) return undefined;
   recordWrite(utf8Decode(folder), { isPrefix: true });
   return Number(responses?.[0]?.response_delete_range?.deleted ?? 0);
 }
 
-async function transact(comparison: object, write: object, failure: readonly object[] = []): Promise<TxnResponse> {
-  const send = (branches: object): Promise<TxnResponse> =>
-    request('/v3/kv/txn', { compare: [comparison], ...branches });
+async function transact(
+  compare: readonly object[],
+  write: object,
+  failure: readonly object[] = [],
+): Promise<TxnResponse> {
+  const send = (branches: object): Promise<TxnResponse> => request('/v3/kv/txn', { compare, ...branches });
   const response = await send({ success: [write], failure }).catch(async (error: ApiError) => {
     // etcd may apply the write that exceeds its quota, but does so before it responds.
     const isUnwritten = error.status === 429 && (await send({}).catch(() => undefined))?.succeeded === true;

@@ -17,6 +17,9 @@ export type Connection = 'connecting' | 'live' | 'reconnecting' | 'stopped' | 's
 
 export const connection = signal<Connection>('connecting');
 
+/** Whether the page has been hidden for so long that it closes all its streams. */
+export const isSuspended = signal(false);
+
 const CHECK_INTERVAL_MS = 500;
 /** Silence is counted in checks and not in time, so that a stall of the page itself does not count. */
 const SILENT_CHECKS_MAX = 8;
@@ -83,9 +86,13 @@ function reconnect(): void {
 
 function limitHiddenTime(): void {
   clearTimeout(hiddenTimer);
+  isSuspended.value = false;
   if (!document.hidden) return;
   const reason = `the tab was hidden for more than ${HIDDEN_MINUTES_MAX} minutes`;
-  hiddenTimer = setTimeout(() => disconnect(reason), HIDDEN_MINUTES_MAX * 60_000);
+  hiddenTimer = setTimeout(() => {
+    isSuspended.value = true;
+    disconnect(reason);
+  }, HIDDEN_MINUTES_MAX * 60_000);
 }
 
 setInterval(() => {

@@ -1,5 +1,6 @@
 /** Records the lab's events and the console's own writes, for "Copy the test". */
 import { signal } from '@preact/signals';
+import { hideKeys } from '../../lab/actions.js';
 import type { LabEvents, StreamEvent } from '../../lab/responses.js';
 import {
   appendGap,
@@ -16,15 +17,13 @@ import { state } from './store.js';
 /** Recorded actions and their outcomes, oldest first. */
 export const recording = signal<readonly RecordedEvent[]>([]);
 
-let recordedUser: string | null = null;
-// The writes have keys and values, which must leave the page with their user.
-session.subscribe(({ user }) => {
-  const others = recording.value.filter(({ kind }) => kind !== 'write');
-  if (recordedUser !== null && user !== recordedUser && others.length < recording.value.length) {
-    recording.value = others;
-    recordGap('the writes of an ended login were removed');
-  }
-  recordedUser = user;
+// The next session may not be permitted to see the keys and values, even if they are from before `auth enable`.
+session.subscribe(() => {
+  const before = recording.peek();
+  recording.value = before
+    .filter(({ kind }) => kind !== 'write')
+    .map(event => (event.kind === 'action' ? { ...event, body: hideKeys(event.body) } : event));
+  if (recording.peek().length < before.length) recordGap('the writes were removed when the login changed');
 });
 
 /** Appends a write of the console to the recording. `key` is undefined if it is not UTF-8. */

@@ -26,8 +26,6 @@ export const settledIndex = computed(() => commitIndexes.value.at(-SETTLE_SAMPLE
 export const writes = signal<readonly WriteSample[]>([]);
 /** The other statistics of the same time. */
 export const metrics = signal<readonly MetricsSample[]>([]);
-/** Actions and leader changes, as annotations for the charts. */
-export const marks = computed(() => metrics.value.flatMap(sample => sample.marks));
 /** Votes that are being animated. */
 export const votes = signal<readonly Vote[]>([]);
 /** The selection in the Cluster view: a member's name, or the two ends of a link. Null selects the leader. */

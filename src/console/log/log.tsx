@@ -65,11 +65,7 @@ export function Log(state: ClusterState) {
               Show the divergence
             </button>
           )}
-          <button
-            type="button"
-            disabled={(entries.at(-1)?.index ?? 0) <= 1}
-            onClick={() => showBefore(entries.at(-1)?.index ?? null)}
-          >
+          <button type="button" disabled={data?.next === undefined} onClick={() => showBefore(data?.next ?? null)}>
             Older entries
           </button>
           {before.value === null ? (
@@ -125,6 +121,7 @@ export function Log(state: ClusterState) {
           </tbody>
         </table>
       </WideTable>
+      {data !== null && data.next === undefined && <p class="empty">{describeEnd(entries)}</p>}
     </>
   );
 }
@@ -135,6 +132,12 @@ function findDivergence({ members, leader }: ClusterState): number | undefined {
   const segments = members.flatMap(member => splitLog(member, leaderState, 0));
   const starts = segments.filter(({ kind }) => kind === 'divergent').map(({ from }) => from);
   return starts.length === 0 ? undefined : Math.min(...starts);
+}
+
+/** Returns why there is no page after the one with these entries. */
+function describeEnd(entries: readonly LogEntryInfo[]): string {
+  if (entries.at(-1)?.index === 1) return 'The log begins here.';
+  return 'Older entries cannot be shown: the members have compacted their logs, or have had many terms since.';
 }
 
 function describeLogs(state: ClusterState): string {
@@ -182,6 +185,7 @@ function EntryRow({ entry, isDuplicate, isTermStart, names }: EntryRowProps) {
       <td class="type">{type}</td>
       <td class="text">
         <code>{text}</code>
+        {type === 'unknown' && !isDiscarded && <em>no running member has its content</em>}
         {isDiscarded && <em> discarded by {formatList(discarded)}</em>}
       </td>
     </tr>

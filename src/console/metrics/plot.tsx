@@ -11,8 +11,7 @@ import {
   type TimeRange,
   toX,
 } from '../format/chart.js';
-import { formatDuration } from '../format/numbers.js';
-import { marks } from '../lab/store.js';
+import { formatTime } from '../format/numbers.js';
 
 export interface Series {
   readonly label: string;
@@ -44,14 +43,18 @@ const MARK_ROW_PIXELS = 17;
 /** An upper estimate, with which labels are placed without measuring them. */
 const CHARACTER_PIXELS = 7.5;
 
-export function Plot({ range, ...chart }: Chart & { readonly range: TimeRange }) {
+interface PlotProps extends Chart {
+  readonly range: TimeRange;
+  /** The actions and leader changes within the range. */
+  readonly marks: readonly Mark[];
+}
+
+export function Plot({ range, marks, ...chart }: PlotProps) {
   const { title, note, series, format, scale: kind = 'linear', empty = 'No samples yet', isWide = false } = chart;
   const area = useRef<HTMLDivElement>(null);
   const values = series.flatMap(({ points }) => points.flatMap(([, value]) => value ?? []));
   const scale = createScale(kind, values);
-  const spanMs = range.to - range.from;
-  const agoMs = (1 - (pointer.value ?? 1)) * spanMs;
-  const visibleMarks = marks.value.filter(({ at }) => at >= range.from && at <= range.to);
+  const shownAt = range.from + (pointer.value ?? 1) * (range.to - range.from);
   const colorOf = ({ color }: Series, at: number) => color ?? at % PALETTE_SIZE;
   const point = ({ clientX, currentTarget }: PointerEvent): void => {
     const { left, width } = (currentTarget as HTMLElement).getBoundingClientRect();
@@ -74,22 +77,23 @@ export function Plot({ range, ...chart }: Chart & { readonly range: TimeRange })
           ))
         )}
         <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
-          <path class="marks" d={visibleMarks.map(({ at }) => `M${toX(at, range)} 0V100`).join('')} />
+          <path class="marks" d={marks.map(({ at }) => `M${toX(at, range)} 0V100`).join('')} />
           {series.map((line, at) => (
             <path key={line.label} data-color={colorOf(line, at)} d={formatPath(line.points, range, scale)} />
           ))}
           {pointer.value !== null && <path class="pointer" d={`M${100 * pointer.value} 0V100`} />}
         </svg>
-        {isWide && <MarkLabels visible={visibleMarks} range={range} width={area.current?.clientWidth ?? 0} />}
+        {isWide && <MarkLabels visible={marks} range={range} width={area.current?.clientWidth ?? 0} />}
       </div>
       <p class="times">
-        <span>{formatDuration(spanMs / 1000)} ago</span>
-        <span>{pointer.value === null ? 'now' : `values of ${formatDuration(agoMs / 1000)} ago`}</span>
+        <span>{formatTime(range.from)}</span>
+        {pointer.value !== null && <b>values at {formatTime(shownAt)}</b>}
+        <span>{formatTime(range.to)}</span>
       </p>
       <ul class="values">
         {values.length > 0 &&
           series.map((line, at) => {
-            const value = findValue(line.points, range.to - agoMs);
+            const value = findValue(line.points, shownAt);
             return (
               <li key={line.label} data-color={colorOf(line, at)}>
                 {line.label} <b>{value === null ? '–' : format(value)}</b>
@@ -101,7 +105,7 @@ export function Plot({ range, ...chart }: Chart & { readonly range: TimeRange })
   );
 }
 
-/** Labels the actions and leader changes in rows above the chart. A label that fits no row is left out. */
+/** Labels the events in rows above the chart. One that fits no row is only in the list below the chart. */
 function MarkLabels({ visible, range, width }: { visible: readonly Mark[]; range: TimeRange; width: number }) {
   const rowEnds = new Array<number>(MARK_ROWS).fill(0);
   const labels = visible.flatMap(({ at, text }) => {

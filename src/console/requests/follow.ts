@@ -1,12 +1,15 @@
 /**
- * Follows the lab's request trace while the page is visible. The list and its filters outlive the Requests view. In
- * other views only a trace of failures continues, because any other would soon replace the rows that the user has left.
+ * Follows the lab's request trace. The list and its filters outlive the Requests view. In other views and in a hidden tab,
+ * only a trace of failures continues, because any other would soon replace the rows that the user has left.
  */
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { isFailure } from '../../base/trace-record.js';
+import type { TraceRecordJson } from '../../base/trace-json.js';
 import type { TraceEvents } from '../../lab/responses.js';
+import { addRows, filterRows, type LiveRow } from '../format/live-rows.js';
+import { type Filters, matchesFilters } from '../format/trace-filter.js';
 import { ApiError, listen } from '../lab/api.js';
+import { isSuspended } from '../lab/connection.js';
 import { session } from '../lab/session.js';
 
 export const ROWS_MAX = 200;
@@ -18,18 +21,10 @@ const DEBOUNCE_MS = 250;
 /** Delay before a closed stream is reopened. */
 const RECONNECT_MS = 1000;
 
-/** The parameters of the trace that are set. */
-export type Filters = Readonly<Record<string, string>>;
-
-export interface Row {
-  readonly id: number;
-  /** Null marks a time in which no request was recorded. */
-  readonly record: TraceEvents['request'] | null;
-}
+const GAP = { gap: 'The trace was interrupted here, so requests may be missing.' };
 
 export interface Followed {
-  /** Newest first. */
-  readonly rows: readonly Row[];
+  readonly rows: readonly LiveRow<TraceRecordJson>[];
   readonly dropped: number;
   readonly isLive: boolean;
   readonly error: ApiError | null;
@@ -44,8 +39,6 @@ export const isPaused = signal(false);
 /** Aborts the running trace. */
 const running = signal<AbortController | null>(null);
 
-let lastRowId = 0;
-
 const formatQuery = (filters: Filters): string => String(new URLSearchParams(filters));
 
 // The next session may not be permitted to see the rows. An open view starts the trace again.
@@ -54,7 +47,7 @@ session.subscribe(() => {
   followedList.value = EMPTY;
 });
 
-/** Runs the trace for the Requests view. New filters clear the rows; a pause keeps them. */
+/** Runs the trace for the Requests view. New filters and a pause keep the rows. */
 export function useTrace(filters: Filters): void {
   const query = formatQuery(filters);
   useEffect(() => {
@@ -70,22 +63,22 @@ export function useTrace(filters: Filters): void {
   );
 }
 
-/** Keeps the failures if only `failuresOnly` has changed, because the user sets it after seeing one. */
 function applyFilters(filters: Filters): void {
-  const formatOthers = ({ failuresOnly, ...others }: Filters): string => formatQuery(others);
-  const rows = formatOthers(filters) === formatOthers(listFilters.value) ? followedList.value.rows : [];
-  const kept = rows.filter(({ record }) => record == null || isFailure(record.method, record.code));
   stop();
-  followedList.value = { ...EMPTY, rows: kept.filter(({ record }, at) => (record ?? kept[at + 1]?.record) != null) };
+  const rows = filterRows(followedList.value.rows, record => matchesFilters(record, filters));
+  followedList.value = { ...EMPTY, rows };
   listFilters.value = filters;
   isPaused.value = false;
 }
+
+const mayRecord = (): boolean =>
+  !document.hidden || (listFilters.peek().failuresOnly === 'true' && !isSuspended.peek());
 
 function start(query: string): AbortController {
   const disposed = new AbortController();
   setTimeout(async () => {
     while (!disposed.signal.aborted) {
-      if (!document.hidden) await follow(query, disposed.signal);
+      if (mayRecord()) await follow(query, disposed.signal);
       await new Promise(resolve => setTimeout(resolve, RECONNECT_MS));
     }
   }, DEBOUNCE_MS);
@@ -98,34 +91,36 @@ function stop(): void {
   followedList.value = { ...followedList.peek(), isLive: false };
 }
 
-/** Reads one stream until it ends, the page is hidden or `disposed` aborts. */
+/** Reads one stream until it ends, the page may no longer record or `disposed` aborts. */
 async function follow(query: string, disposed: AbortSignal): Promise<void> {
   const hidden = new AbortController();
-  let arrived: Row[] = [];
+  let arrived: ({ item: TraceRecordJson } | typeof GAP)[] = [];
   let dropped = 0;
   const update = (changes: Partial<Followed> = {}): void => {
     if (disposed.aborted) return;
     const before = followedList.value;
-    const rows = [...arrived.reverse(), ...before.rows].slice(0, ROWS_MAX);
+    const rows = addRows(before.rows, arrived, ROWS_MAX);
     followedList.value = { ...before, rows, dropped: before.dropped + dropped, ...changes };
     [arrived, dropped] = [[], 0];
   };
   const timer = setInterval(() => {
-    if (document.hidden) hidden.abort();
+    if (!mayRecord()) hidden.abort();
     if (arrived.length + dropped > 0) update();
   }, RENDER_INTERVAL_MS);
   const error = await listen<TraceEvents>(
     `/lab/trace?rate=${RECORDS_PER_SECOND_MAX}&${query}`,
     (...[event, data]) => {
       if (event === 'started') {
-        if (followedList.value.rows[0]?.record) arrived.push({ id: ++lastRowId, record: null });
+        if (followedList.value.rows.length > 0) arrived.push(GAP);
         update({ isLive: true, error: null });
-      } else if (event === 'request') arrived.push({ id: ++lastRowId, record: data });
+      } else if (event === 'request') arrived.push({ item: data });
       else if (event === 'dropped') dropped += data.count;
       else throw new ApiError(0, data.code, data.message);
     },
     AbortSignal.any([disposed, hidden.signal]),
   ).catch((reason: unknown) => reason);
   clearInterval(timer);
+  // The list may stay like this for long, and must not pass for a time without failures.
+  if (followedList.value.isLive) arrived.push(GAP);
   update({ isLive: false, error: error instanceof ApiError ? error : null });
 }

@@ -3,33 +3,25 @@ import { Component } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { escapeLine } from '../../base/escape.js';
 import { plural } from '../../base/prose.js';
-import { fromRequestJson } from '../../base/trace-json.js';
+import { fromRequestJson, type TraceRecordJson } from '../../base/trace-json.js';
 import { formatKeys, isFailure } from '../../base/trace-record.js';
 import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { replaceRoute, route } from '../components/route.js';
 import { WideTable } from '../components/table.js';
-import { formatCount, formatMs } from '../format/numbers.js';
+import { type LiveRow, listVisible } from '../format/live-rows.js';
+import { formatCount, formatMs, formatTime } from '../format/numbers.js';
+import type { Filters } from '../format/trace-filter.js';
 import {
-  type Filters,
   type Followed,
   followedList,
   isPaused,
   listFilters,
   RECORDS_PER_SECOND_MAX,
   ROWS_MAX,
-  type Row,
   useTrace,
 } from './follow.js';
 import { Values } from './values.js';
-
-const TIME_FORMAT = new Intl.DateTimeFormat('en-US', {
-  hour: '2-digit',
-  minute: '2-digit',
-  second: '2-digit',
-  fractionalSecondDigits: 3,
-  hourCycle: 'h23',
-});
 
 const FILTER_NAMES = ['prefix', 'proxy', 'watchEvents', 'keepAlives', 'values', 'failuresOnly'] as const;
 
@@ -50,7 +42,7 @@ export function Requests(state: ClusterState) {
   }, []);
   useTrace(filters);
   const { prefix = '', proxy = '' } = filters;
-  const followed = followedList.value;
+  const followed = { ...followedList.value, rows: listVisible(followedList.value.rows) };
   const checkbox = (label: string, name: (typeof FILTER_NAMES)[number]) => (
     <label>
       <input
@@ -113,8 +105,8 @@ function describeProgress({ rows, dropped, isLive }: Followed, hasOnlyFailures: 
       : '';
   if (isPaused.value) return `Paused. Requests are not recorded meanwhile.${gap}`;
   if (!isLive) return `Connecting to the trace.${gap}`;
-  const note = hasOnlyFailures ? ' Failures are also recorded while you use the other views.' : '';
-  if (rows.length > 0) return `Newest first, up to ${ROWS_MAX}.${note}${gap}`;
+  const note = hasOnlyFailures ? ' Failures are also recorded while you use other views or tabs.' : '';
+  if (rows.some(row => 'item' in row)) return `Newest first, up to ${ROWS_MAX}.${note}${gap}`;
   if (hasOnlyFailures) return `Waiting for a request to fail.${note}${gap}`;
   return `Waiting for requests. Each one appears when it has finished.${gap}`;
 }
@@ -141,7 +133,7 @@ function RequestTable({ rows }: Pick<Followed, 'rows'>) {
         </thead>
         <tbody>
           {rows.map(row => (
-            <RequestRow key={row.id} {...row} />
+            <RequestRow key={row.id} row={row} />
           ))}
         </tbody>
       </table>
@@ -149,22 +141,24 @@ function RequestTable({ rows }: Pick<Followed, 'rows'>) {
   );
 }
 
-class RequestRow extends Component<Row> {
+class RequestRow extends Component<{ row: LiveRow<TraceRecordJson> }> {
   /** A record never changes. */
   override shouldComponentUpdate(): boolean {
     return false;
   }
 
-  render({ record }: Row) {
-    if (record === null) {
+  render() {
+    const { row } = this.props;
+    if ('gap' in row) {
       return (
         <tr>
           <td class="gap" colSpan={8}>
-            The trace was interrupted here, so requests may be missing.
+            {row.gap}
           </td>
         </tr>
       );
     }
+    const record = row.item;
     const { startMs, kind, method, lease, member, code, error, succeeded, revision, rule, fault } = record;
     const { client = 'this process', clientName, proxy, user } = record;
     const keys = formatKeys(fromRequestJson(record)) || (lease === undefined ? '' : `lease ${lease}`);
@@ -172,7 +166,7 @@ class RequestRow extends Component<Row> {
     const outcome = error === undefined ? success : escapeLine(error);
     return (
       <tr>
-        <td class="time">{TIME_FORMAT.format(startMs)}</td>
+        <td class="time">{formatTime(startMs, { hasMs: true })}</td>
         <td>{kind === 'event' ? 'Watch event' : method}</td>
         <td class="keys-cell">
           <code>{keys}</code>

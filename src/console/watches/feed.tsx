@@ -1,14 +1,17 @@
 /** A live feed of the changes under a prefix, newest first. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { equalBytes, utf8Encode } from '../../base/bytes.js';
 import { readField } from '../../base/json-bytes.js';
 import { isBinaryObject } from '../../kubernetes/values/detect.js';
-import type { ChangeEvent, LabEvents } from '../../lab/responses.js';
+import type { ChangeEvent, LabEvents, StreamEvent } from '../../lab/responses.js';
 import { showObject } from '../components/decoder.js';
 import { linkTo } from '../components/route.js';
+import { addRows, filterRows, type LiveRow, listVisible } from '../format/live-rows.js';
 import { formatField, formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { ApiError, listen } from '../lab/api.js';
+import { isSuspended } from '../lab/connection.js';
 
 const ROWS_MAX = 15;
 /** Debounce delay for the prefix input. */
@@ -18,60 +21,74 @@ const RECONNECT_MS = 1000;
 /** Above this many changes in a second, the stream is closed for a while. Sending all would slow the server down. */
 const CHANGES_PER_SECOND_MAX = 300;
 
+const GAP = 'The feed was interrupted here, so changes may be missing.';
+
+type Change = Exclude<ChangeEvent, { type: 'end' }>;
+
 /**
- * Streams changes until the watch stops, as it does when a checkpoint is restored, or the page is hidden. Resolves with
+ * Streams changes until the watch stops, as it does when a checkpoint is restored, or the page is suspended. Resolves with
  * the error if the request was rejected, and with `too-fast` if changes arrive faster than they can be shown.
  */
 async function follow(
   prefix: string,
   onStart: () => void,
-  onChange: (change: ChangeEvent) => void,
+  onRow: (row: { item: Change } | { gap: string }) => void,
   disposed: AbortSignal,
 ): Promise<ApiError | 'too-fast' | null> {
   const ended = new AbortController();
-  let changesInSecond = 0;
-  const onEvent = <Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void => {
-    if (document.hidden) ended.abort();
-    if (event === 'program') onStart();
-    // This event arrives once per second.
-    if (event === 'writes' && !ended.signal.aborted) changesInSecond = 0;
-    if (event !== 'change' || ended.signal.aborted) return;
-    changesInSecond += 1;
-    onChange(data as ChangeEvent);
-    if ((data as ChangeEvent).type === 'end' || changesInSecond > CHANGES_PER_SECOND_MAX) ended.abort();
-  };
   const either = AbortSignal.any([disposed, ended.signal]);
-  try {
-    await listen<LabEvents>(`/lab/events?${new URLSearchParams({ changes: prefix })}`, onEvent, either);
-  } catch (error) {
-    if (error instanceof ApiError) return error;
-  }
+  let hasStarted = false;
+  let changesInSecond = 0;
+  const onEvent = (...[event, data]: StreamEvent<LabEvents>): void => {
+    if (isSuspended.peek()) ended.abort();
+    if (either.aborted) return;
+    if (event === 'program') {
+      hasStarted = true;
+      onStart();
+    }
+    // This event arrives once per second.
+    if (event === 'writes') changesInSecond = 0;
+    if (event === 'dropped') onRow({ gap: GAP });
+    if (event !== 'change') return;
+    changesInSecond += 1;
+    onRow(data.type === 'end' ? { gap: `${data.message}. Changes may be missing here.` } : { item: data });
+    if (data.type === 'end' || changesInSecond > CHANGES_PER_SECOND_MAX) ended.abort();
+  };
+  const path = `/lab/events?${new URLSearchParams({ changes: prefix })}`;
+  const error = await listen<LabEvents>(path, onEvent, either).catch((reason: unknown) => reason);
+  if (hasStarted && !disposed.aborted) onRow({ gap: GAP });
+  if (error instanceof ApiError) return error;
   return changesInSecond > CHANGES_PER_SECOND_MAX ? 'too-fast' : null;
 }
 
 export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
   const prefix = useSignal('');
-  const changes = useSignal<readonly ChangeEvent[]>([]);
+  const rows = useSignal<readonly LiveRow<Change>[]>([]);
   /** The error that prevents the feed from updating. */
   const errorMessage = useSignal<Error | null>(null);
   /** Whether changes were skipped since the prefix was set. */
   const isSampled = useSignal(false);
   const watchedPrefix = prefix.value;
   useEffect(() => {
-    changes.value = [];
+    const onRow = (row: { item: Change } | { gap: string }): void => {
+      rows.value = addRows(rows.value, [row], ROWS_MAX);
+    };
+    const start = utf8Encode(watchedPrefix);
+    rows.value = filterRows(rows.value, ({ key, key64 }) =>
+      equalBytes(readField(key, key64).subarray(0, start.length), start),
+    );
+    if (rows.value.length > 0) onRow({ gap: GAP });
     errorMessage.value = null;
     isSampled.value = false;
     const disposed = new AbortController();
     const onStart = (): void => {
       errorMessage.value = null;
     };
-    const onChange = (change: ChangeEvent): void => {
-      // Keep only the latest `end` event.
-      changes.value = [change, ...changes.value.filter(({ type }) => type !== 'end')].slice(0, ROWS_MAX);
-    };
     const timer = setTimeout(async () => {
       for (;;) {
-        const end = document.hidden ? null : await follow(watchedPrefix, onStart, onChange, disposed.signal);
+        // A hidden tab must not slow down a benchmark with samples that are never read.
+        const isIdle = isSuspended.peek() || (document.hidden && isSampled.peek());
+        const end = isIdle ? null : await follow(watchedPrefix, onStart, onRow, disposed.signal);
         if (disposed.signal.aborted) return;
         errorMessage.value = end === 'too-fast' ? null : end;
         if (end === 'too-fast') isSampled.value = true;
@@ -82,7 +99,8 @@ export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
       clearTimeout(timer);
       disposed.abort();
     };
-  }, [watchedPrefix, changes, errorMessage, isSampled]);
+  }, [watchedPrefix, rows, errorMessage, isSampled]);
+  const visible = listVisible(rows.value);
   return (
     <section aria-label="Changes">
       <div class="title">
@@ -102,14 +120,22 @@ export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
       )}
       {errorMessage.value !== null ? (
         <p role="alert">{errorMessage.value.message}</p>
-      ) : changes.value.length === 0 ? (
+      ) : visible.length === 0 ? (
         hasQuorum && <p class="empty">No changes {watchedPrefix !== '' && `under “${watchedPrefix}” `}yet.</p>
       ) : (
         <table class="feed">
           <tbody>
-            {changes.value.map(change => (
-              <ChangeRow key={change.type === 'end' ? 'end' : `${change.revision} ${formatKey(change)}`} {...change} />
-            ))}
+            {visible.map(row =>
+              'gap' in row ? (
+                <tr key={row.id}>
+                  <td class="gap" colSpan={3}>
+                    {row.gap}
+                  </td>
+                </tr>
+              ) : (
+                <ChangeRow key={row.id} change={row.item} />
+              ),
+            )}
           </tbody>
         </table>
       )}
@@ -117,14 +143,7 @@ export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
   );
 }
 
-function ChangeRow(change: ChangeEvent) {
-  if (change.type === 'end') {
-    return (
-      <tr>
-        <td colSpan={3}>{change.message}</td>
-      </tr>
-    );
-  }
+function ChangeRow({ change }: { change: Change }) {
   const { type, revision, value, value64 } = change;
   const bytes = readField(value, value64);
   // The feed has only the beginning of a value, which is enough for the kind.

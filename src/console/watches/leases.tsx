@@ -2,11 +2,11 @@
 
 import { useSignal } from '@preact/signals';
 import { plural } from '../../base/prose.js';
-import type { KeyName, Lease, LeasePage } from '../../lab/responses.js';
+import type { Lease, LeasePage } from '../../lab/responses.js';
 import { RowButton } from '../components/action.js';
 import { linkTo } from '../components/route.js';
 import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
-import { formatKey, toKeyQuery } from '../format/names.js';
+import { formatKey, listLeaseKeys, toKeyQuery } from '../format/names.js';
 import { formatDuration } from '../format/numbers.js';
 import { usePoll } from '../lab/poll.js';
 
@@ -69,9 +69,7 @@ function LeaseRow({ lease }: { lease: Lease }) {
   const keyLimit = useSignal(FIRST_KEYS);
   const path = `/lab/leases?from=${id}&limit=1&keyLimit=${keyLimit.value}`;
   const { data } = usePoll<LeasePage>(keyLimit.value === FIRST_KEYS ? null : path, POLL_INTERVAL_MS).value;
-  const { keys, keys64 = [], keyCount } = data?.leases.find(other => other.id === id) ?? lease;
-  const names: KeyName[] = [...keys.map(key => ({ key })), ...keys64.map(key64 => ({ key64 }))];
-  const count = keyCount ?? names.length;
+  const { names, count } = listLeaseKeys(data?.leases.find(other => other.id === id) ?? lease);
   return (
     <tr>
       <td class="names">

@@ -63,6 +63,7 @@ export function Watchers({ revision, members }: ClusterState) {
                           class="run divergent"
                           style={{ width: `${Math.max(6, (watcher.behind / lagScale) * 80)}px` }}
                         />
+                        {watcher.isUpperBound && 'up to '}
                         {plural(watcher.behind, 'revision')}
                       </>
                     )}
