@@ -7,7 +7,8 @@ import { request } from './api.js';
 import { mayReadAllKeys, session } from './session.js';
 import { state } from './store.js';
 
-const PAGE_LEASES = 1_000;
+/** The lab needs a round trip among the members for every 100 leases, so a larger page is slow over delayed links. */
+const PAGE_LEASES = 200;
 /** The user waits for the count, so no further page is read after this time. */
 const READ_MS_MAX = 1_000;
 
