@@ -82,7 +82,6 @@ export async function importKeyFile(
   if (prefix !== undefined && params.replace !== true) {
     throw new LabError(400, 'query', 'import: a prefix only limits what replace deletes; add replace=true, or omit it');
   }
-  const sha256 = digestKeys(contents);
   const file = await parseOnTaskThread(contents, params.name ?? 'file');
   const replacePrefix = params.replace === true ? (prefix ?? '') : undefined;
   const compare = (): Promise<ImportPlan> => planImport(client, file, { replacePrefix, signal });
@@ -101,7 +100,7 @@ export async function importKeyFile(
   const planned = { created: creates.length, updated: updates.length, deleted: deletes.length, conflicts: [] };
   const { conflicts, ...counts } = params.dryRun === true ? planned : await writePlan(client, plan, compare, signal);
   const isComplete = params.dryRun !== true && conflicts.length === 0;
-  if (isComplete && directory.findLoss() === undefined) noteImport(directory.path, sha256);
+  if (isComplete && directory.findLoss() === undefined) noteImport(directory.path, digestKeys(contents));
   const breaking = updates.filter(({ breaksJson }) => breaksJson);
   const listed = [deletes, updates, creates].flatMap(changes => changes.slice(0, LISTED_MAX));
   return {

@@ -3,7 +3,7 @@
  * each time in which the list has not recorded.
  */
 
-export interface ItemRow<Item> {
+interface ItemRow<Item> {
   readonly id: number;
   readonly item: Item;
   readonly isHidden?: boolean;
@@ -16,13 +16,14 @@ interface GapRow {
 }
 
 export type LiveRow<Item> = ItemRow<Item> | GapRow;
+export type NewRow<Item> = { readonly item: Item } | Omit<GapRow, 'id'>;
 
 const isHidden = (row: LiveRow<unknown>): boolean => 'item' in row && row.isHidden === true;
 
 /** Adds rows, which are given oldest first. Keeps up to `max` visible and `max` hidden items, with the gaps above them. */
 export function addRows<Item>(
   rows: readonly LiveRow<Item>[],
-  added: readonly ({ readonly item: Item } | { readonly gap: string })[],
+  added: readonly NewRow<Item>[],
   max: number,
 ): LiveRow<Item>[] {
   const lastId = Math.max(0, ...rows.map(({ id }) => id));

@@ -6,7 +6,7 @@ import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { TraceRecordJson } from '../../base/trace-json.js';
 import type { TraceEvents } from '../../lab/responses.js';
-import { addRows, filterRows, type LiveRow } from '../format/live-rows.js';
+import { addRows, filterRows, type LiveRow, type NewRow } from '../format/live-rows.js';
 import { type Filters, matchesFilters } from '../format/trace-filter.js';
 import { ApiError, listen } from '../lab/api.js';
 import { isSuspended } from '../lab/connection.js';
@@ -94,7 +94,7 @@ function stop(): void {
 /** Reads one stream until it ends, the page may no longer record or `disposed` aborts. */
 async function follow(query: string, disposed: AbortSignal): Promise<void> {
   const hidden = new AbortController();
-  let arrived: ({ item: TraceRecordJson } | typeof GAP)[] = [];
+  let arrived: NewRow<TraceRecordJson>[] = [];
   let dropped = 0;
   const update = (changes: Partial<Followed> = {}): void => {
     if (disposed.aborted) return;

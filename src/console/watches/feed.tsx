@@ -7,7 +7,7 @@ import { isBinaryObject } from '../../kubernetes/values/detect.js';
 import type { ChangeEvent, LabEvents, StreamEvent } from '../../lab/responses.js';
 import { showObject } from '../components/decoder.js';
 import { linkTo } from '../components/route.js';
-import { addRows, filterRows, type LiveRow, listVisible } from '../format/live-rows.js';
+import { addRows, filterRows, type LiveRow, listVisible, type NewRow } from '../format/live-rows.js';
 import { formatField, formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { ApiError, listen } from '../lab/api.js';
@@ -32,7 +32,7 @@ type Change = Exclude<ChangeEvent, { type: 'end' }>;
 async function follow(
   prefix: string,
   onStart: () => void,
-  onRow: (row: { item: Change } | { gap: string }) => void,
+  onRow: (row: NewRow<Change>) => void,
   disposed: AbortSignal,
 ): Promise<ApiError | 'too-fast' | null> {
   const ended = new AbortController();
@@ -70,7 +70,7 @@ export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
   const isSampled = useSignal(false);
   const watchedPrefix = prefix.value;
   useEffect(() => {
-    const onRow = (row: { item: Change } | { gap: string }): void => {
+    const onRow = (row: NewRow<Change>): void => {
       rows.value = addRows(rows.value, [row], ROWS_MAX);
     };
     const start = utf8Encode(watchedPrefix);
