@@ -1,9 +1,11 @@
 /** Byte strings: strings with one character for each byte, as in Latin-1. They order as their bytes do. */
+import { prefersBuffer } from './bytes.js';
 
 /** Maximum number of arguments for one call of String.fromCharCode; engines limit the argument count. */
 const CHARACTERS_MAX = 4_096;
 
 export function toByteString(bytes: Uint8Array): string {
+  if (prefersBuffer(bytes.length)) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
   if (bytes.length <= CHARACTERS_MAX) return String.fromCharCode.apply(null, bytes as unknown as number[]);
   let text = '';
   for (let at = 0; at < bytes.length; at += CHARACTERS_MAX)

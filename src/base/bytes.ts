@@ -12,16 +12,27 @@ const TWO_TO_32 = 4_294_967_296;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
+/** Above this length, a call into C++ is cheaper than a loop over the bytes. */
+const LOOP_BYTES_MAX = 64;
+/** Long arrays often differ within this many bytes, which saves that call. */
+const HEAD_BYTES = 8;
+
+/** Returns whether `length` bytes are processed faster by Buffer than by a loop. The console's page has no Buffer. */
+export function prefersBuffer(length: number): boolean {
+  return length > LOOP_BYTES_MAX && typeof Buffer !== 'undefined';
+}
+
 /**
  * Compares lexicographically by byte; a proper prefix sorts first. Returns a negative number, 0 or a positive number.
  */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   const length = Math.min(left.length, right.length);
-  for (let i = 0; i < length; i++) {
+  const end = prefersBuffer(length) ? HEAD_BYTES : length;
+  for (let i = 0; i < end; i++) {
     const difference = (left[i] as number) - (right[i] as number);
     if (difference !== 0) return difference;
   }
-  return left.length - right.length;
+  return end < length ? Buffer.compare(left, right) : left.length - right.length;
 }
 
 export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {

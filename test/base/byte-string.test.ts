@@ -2,11 +2,22 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compareByteString, fromByteString, toByteString } from '../../src/base/byte-string.js';
 
-test('a byte string has every byte as Latin-1, also if it is longer than one call can convert', () => {
-  for (const length of [0, 1, 4_095, 4_096, 4_097, 200_000]) {
-    const bytes = Uint8Array.from({ length }, (_, at) => at % 257);
-    assert.equal(toByteString(bytes), Buffer.from(bytes).toString('latin1'));
-    assert.deepEqual(fromByteString(toByteString(bytes)), bytes);
+function withoutBuffer<Result>(run: () => Result): Result {
+  const descriptor = Object.getOwnPropertyDescriptor(globalThis, 'Buffer')!;
+  Reflect.deleteProperty(globalThis, 'Buffer');
+  try {
+    return run();
+  } finally {
+    Object.defineProperty(globalThis, 'Buffer', descriptor);
+  }
+}
+
+test('a byte string has every byte as Latin-1, at any length, and also on a page without Buffer', () => {
+  for (const length of [0, 1, 64, 65, 4_095, 4_096, 4_097, 200_000]) {
+    const bytes = Uint8Array.from({ length: length + 1 }, (_, at) => at % 257).subarray(1);
+    const expected = Buffer.from(bytes).toString('latin1');
+    assert.deepEqual([toByteString(bytes), withoutBuffer(() => toByteString(bytes))], [expected, expected]);
+    assert.deepEqual(fromByteString(expected), bytes);
   }
 });
 

@@ -28,6 +28,18 @@ test('compareBytes orders by unsigned bytes, with a proper prefix first', () => 
   }
 });
 
+test('compareBytes finds a difference at any position of long views', () => {
+  for (const length of [64, 65, 300]) {
+    const left = new Uint8Array(length + 3).fill(127).subarray(3);
+    assert.equal(compareBytes(left, left.slice()), 0);
+    assert.ok(compareBytes(left, concatBytes(left, bytes(0))) < 0);
+    for (let at = 0; at < length; at += 1) {
+      const right = new Uint8Array(length).fill(127, 0, at).with(at, 128);
+      assert.deepEqual([compareBytes(left, right), compareBytes(right, left)].map(Math.sign), [-1, 1]);
+    }
+  }
+});
+
 test('concatBytes and copyBytes handle short and long inputs', () => {
   assert.deepEqual(concatBytes(bytes(1), EMPTY_BYTES, bytes(2, 3)), bytes(1, 2, 3));
   for (const length of [0, 1, 16, 17, 100, 2_047, 2_048, 70_001]) {
