@@ -15,8 +15,11 @@ const KEY_TAG = 0x0a;
  * counts as one of the empty key.
  */
 export function recordKey(record: Uint8Array): Uint8Array {
-  const length = record[1];
-  if (record[0] === KEY_TAG && length !== undefined && length < 0x80) return record.subarray(2, 2 + length);
+  if (record[0] === KEY_TAG && record.length > 1) {
+    const low = record[1]!;
+    if (low < 0x80) return record.subarray(2, 2 + low);
+    if (record[2]! < 0x80) return record.subarray(3, 3 + (low - 0x80) + record[2]! * 0x80);
+  }
   return record.length === 0 ? EMPTY_BYTES : decodeKeyValue(record).key;
 }
 
