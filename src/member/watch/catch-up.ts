@@ -34,6 +34,11 @@ const SKIP_WORK = 1;
 const HIT_WORK = 0.25;
 /** Cost of sending one byte, which is copied several times. */
 const BYTE_WORK = 1 / 1024;
+/**
+ * Time for which the windows are kept while all watchers wait for credit. A window can be larger than the credit of a
+ * stream, and would otherwise be scanned again for each credit.
+ */
+const WINDOW_IDLE_MS_MAX = 1_000;
 
 type CancelWatcher = (watcher: Watcher, reason: string) => void;
 
@@ -50,6 +55,7 @@ export class CatchUp {
   #collectedFor: WatcherGroup | undefined;
   #collectedFrom = 0;
   #collectedTo = 0;
+  #lastWorkMs = 0;
 
   constructor(watchers: Watchers, writer: WatchResponseWriter, cancel: CancelWatcher) {
     this.#cancel = cancel;
@@ -67,7 +73,7 @@ export class CatchUp {
    * Runs one step: reads up to `recordsMax` records, and more only to complete a revision. Returns whether more work is
    * ready.
    */
-  step(mvcc: Mvcc, recordsMax: number): boolean {
+  step(mvcc: Mvcc, nowMs: number, recordsMax: number): boolean {
     const { ready, blocked } = this.#watchers;
     if (!this.#writer.isFull) this.#watchers.unblock();
     const workMax = recordsMax * WORK_PER_RECORD;
@@ -94,7 +100,8 @@ export class CatchUp {
       }
     }
     const more = ready.size > 0 || (blocked.size > 0 && !this.#writer.isFull);
-    if (!more) this.restart();
+    if (work > 0) this.#lastWorkMs = nowMs;
+    if (this.#watchers.unsynced === 0 || nowMs - this.#lastWorkMs > WINDOW_IDLE_MS_MAX) this.restart();
     return more;
   }
 

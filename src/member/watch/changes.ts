@@ -5,7 +5,7 @@
  *
  * Holds either the watched changes of one turn, or the complete revisions of a store scan.
  */
-import { compareByteString } from '../../base/byte-string.js';
+import { fromByteString, toByteString } from '../../base/byte-string.js';
 import { compareBytes } from '../../base/bytes.js';
 import { beginDeleteEvent, beginPutEvent, finishEvent } from '../../wire/watch.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
@@ -17,8 +17,12 @@ export class Changes {
   readonly #records: Uint8Array[] = [];
   #plain: (Uint8Array | undefined)[] = [];
   #withPrevious: (Uint8Array | undefined)[] = [];
-  /** The keys, and the positions sorted by key. Both are built on the first range query. */
-  #keys: Uint8Array[] = [];
+  #wasQueried = false;
+  /**
+   * The keys as byte strings, which compare faster than arrays, and the positions sorted by key. Both are built on the
+   * second range query.
+   */
+  #keys: string[] = [];
   #byKey: number[] = [];
 
   get length(): number {
@@ -39,6 +43,7 @@ export class Changes {
     this.#records.length = 0;
     this.#plain = [];
     this.#withPrevious = [];
+    this.#wasQueried = false;
     this.#keys = [];
     this.#byKey = [];
   }
@@ -60,12 +65,17 @@ export class Changes {
    * The bounds are byte strings.
    */
   select(from: string, to: string | null, start: number, found: number[]): void {
-    if (this.#byKey.length !== this.length) this.#sortByKey();
     found.length = 0;
-    for (let at = this.#lowerBound(from); at < this.#byKey.length; at += 1) {
-      const position = this.#byKey[at]!;
-      if (to !== null && compareByteString(to, this.#keys[position]!) <= 0) break;
-      if (position >= start) found.push(position);
+    if (!this.#wasQueried) {
+      // A watcher often catches up alone, and a sort pays off only for several queries.
+      this.#wasQueried = true;
+      this.#filter(fromByteString(from), to === null ? null : fromByteString(to), start, found);
+      return;
+    }
+    if (this.#byKey.length !== this.length) this.#sortByKey();
+    const end = to === null ? this.length : this.#lowerBound(to);
+    for (let at = this.#lowerBound(from); at < end; at += 1) {
+      if (this.#byKey[at]! >= start) found.push(this.#byKey[at]!);
     }
     found.sort((left, right) => left - right);
   }
@@ -82,10 +92,18 @@ export class Changes {
     return event;
   }
 
+  #filter(from: Uint8Array, to: Uint8Array | null, start: number, found: number[]): void {
+    for (let at = start; at < this.length; at += 1) {
+      const key = recordKey(this.#records[at]!);
+      if (compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0)) found.push(at);
+    }
+  }
+
   #sortByKey(): void {
-    const keys = this.#records.map(recordKey);
+    const keys = this.#records.map(record => toByteString(recordKey(record)));
     this.#keys = keys;
-    this.#byKey = keys.map((_key, at) => at).sort((left, right) => compareBytes(keys[left]!, keys[right]!));
+    this.#byKey = keys.map((_key, at) => at);
+    this.#byKey.sort((left, right) => (keys[left]! < keys[right]! ? -1 : keys[left] === keys[right] ? 0 : 1));
   }
 
   /** Returns the position in #byKey of the first key that is not less than `from`. */
@@ -94,7 +112,7 @@ export class Changes {
     let high = this.#byKey.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (compareByteString(from, this.#keys[this.#byKey[middle]!]!) > 0) low = middle + 1;
+      if (this.#keys[this.#byKey[middle]!]! < from) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -172,7 +172,7 @@ export class WatchHub {
   step(nowMs: number, recordsMax: number): boolean {
     this.deliver();
     const moreDue = this.#timers.due(nowMs, this.#notify);
-    return this.#catchUp.step(this.#mvcc, recordsMax) || moreDue;
+    return this.#catchUp.step(this.#mvcc, nowMs, recordsMax) || moreDue;
   }
 
   /** Whether `step` may have to send a periodic progress notification by `atMs`. */

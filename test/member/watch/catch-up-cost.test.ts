@@ -15,9 +15,9 @@ class History {
   });
   scanned = 0;
 
-  constructor() {
+  constructor(value = '') {
     const { store } = this.fixture;
-    for (let at = 0; at < REVISIONS; at += 1) this.fixture.put([`${at % WATCHERS}/key`, '']);
+    for (let at = 0; at < REVISIONS; at += 1) this.fixture.put([`${at % WATCHERS}/key`, value]);
     const scanRecords = store.scanRecords.bind(store);
     store.scanRecords = (from, visit) => scanRecords(from, (...record) => ++this.scanned > 0 && visit(...record));
     this.fixture.open(1);
@@ -46,6 +46,24 @@ test('range watchers from many revisions share one pass over the history', () =>
       assert.equal(history.events.get(BigInt(id)), Math.floor((REVISIONS - (id - 1) * 40) / WATCHERS));
     assert.ok(history.scanned <= 2 * REVISIONS, `${history.scanned} records were scanned`);
   }
+});
+
+test('range watchers that wait for credit share one pass, unless their client stalls', () => {
+  const [prompt, stalled] = [0, 2_000].map(waitMs => {
+    const history = new History('v'.repeat(1_000));
+    const { fixture } = history;
+    for (let id = 1; id <= WATCHERS; id += 1) history.watch(id, 0);
+    while (fixture.hub.counts.unsynced > 0) {
+      fixture.settle(REVISIONS);
+      fixture.nowMs += waitMs;
+      fixture.settle(REVISIONS);
+      fixture.take(1);
+    }
+    assert.deepEqual([...history.events.values()], Array(WATCHERS).fill(REVISIONS / WATCHERS));
+    return history.scanned;
+  });
+  assert.equal(prompt, REVISIONS);
+  assert.ok(stalled! > 2 * REVISIONS, 'the records are not kept for a stalled client');
 });
 
 test('a nearly current range watcher does not wait for those that are far behind', () => {
