@@ -82,7 +82,10 @@ export interface WatchNotice {
   readonly fragment?: boolean;
 }
 
-/** Encodes a response with the events [from, to). Without `notice.watchId`, the result is a shareable body. */
+/**
+ * Encodes a response with the events [from, to), as a view that is valid until the next call. Without `notice.watchId`,
+ * the result is a shareable body, which stays valid.
+ */
 export function encodeWatchResponse(
   header: ResponseHeaderTemplate,
   revision: number,
@@ -100,7 +103,8 @@ export function encodeWatchResponse(
   responses.stringField(6, notice.cancelReason ?? '');
   responses.boolField(7, notice.fragment ?? false);
   for (let at = from; at < to; at += 1) responses.messageField(11, encodedEvents[at]!);
-  return responses.finish();
+  // Reusing the slab saves an allocation of the response's size.
+  return notice.watchId === undefined ? responses.finish() : responses.view();
 }
 
 /** Separate slabs: events live as long as their turn or history chunk, responses only until they are copied. */

@@ -69,6 +69,13 @@ test('watch responses match the generic codec byte for byte', () => {
   }
 });
 
+test('a shareable body stays valid while a response for one watcher is encoded', () => {
+  const body = encodeWatchResponse(header, 1, 7, {});
+  const expected = body.slice();
+  encodeWatchResponse(header, 2, 7, { watchId: 0n, created: true });
+  assert.deepEqual(body, expected);
+});
+
 test('watchIdSize and eventSize match the encoded sizes', () => {
   const ids = [0n, -1n, -(1n << 63n)];
   for (let bits = 0n; bits < 63n; bits += 1n) ids.push(1n << bits, (2n << bits) - 1n);
