@@ -159,7 +159,7 @@ function readScalar(reader: ProtoReader, kind: Scalar): Value {
 
 function clearOneof(table: MessageTable, oneof: string, target: Fields): void {
   for (const field of table.fields) {
-    if (field.oneof === oneof) delete target[field.name];
+    if (field.oneof === oneof && field.name in target) delete target[field.name];
   }
 }
 

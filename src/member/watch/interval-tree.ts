@@ -167,7 +167,8 @@ function heightOf<Value>(tree: Tree<Value>): number {
 }
 
 function maxOfEnds(left: string | null, right: string | null): string | null {
-  return compareBounds(left, right) >= 0 ? left : right;
+  if (left === null || right === null) return null;
+  return left < right ? right : left;
 }
 
 function compareBounds(left: string | null, right: string | null): number {
