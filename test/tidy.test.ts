@@ -27,6 +27,7 @@ const byPath = new Map(files.map(file => [file.path, file]));
 /** The parts of src/runtime that describe the operating system. Any thread may import them. */
 const PLATFORM = [
   'src/runtime/platform.ts',
+  'src/runtime/background-sync.ts',
   'src/runtime/file-errors.ts',
   'src/runtime/file-identity.ts',
   'src/runtime/file-sync.ts',

@@ -3,7 +3,7 @@
  * are, and where they lie. The member writes all of it (member/migration.ts).
  *
  *     m1/               a member's directory, in the format in which it was created
- *     m1/format-2/      there is one once that was migrated: a whole directory of the newer format
+ *     m1/format-3/      there is one once that was migrated: a whole directory of the newer format
  *     m1/unfinished/    there is one while it is migrated
  *
  * The file `stamp` in the directory that counts says whose data it is. Every later format keeps its beginning:
@@ -26,7 +26,7 @@ export interface StampFault {
 }
 
 /** The format this version writes, and the newest it reads. */
-export const FORMAT_VERSION = 2;
+export const FORMAT_VERSION = 3;
 export const STAMP_FILE = 'stamp';
 export const STAMP_BYTES = 28;
 export const UNFINISHED_FOLDER = 'unfinished';

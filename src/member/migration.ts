@@ -1,57 +1,40 @@
 /**
- * Migrates a member's directory to the current format, one version after the other, before the log or the state is
- * opened.
+ * Migrates a member's directory from any older format to the current one, before the log or the state is opened.
  *
- *     m1/  --migration-->  m1/unfinished/  --rename-->  m1/format-2/  -->  the older files in m1/ are removed
+ *     m1/  --migration-->  m1/unfinished/  --rename-->  m1/format-3/  -->  the older files in m1/ are removed
  *
  * The rename is the commit point. After a kill before it, the next start finds the old files complete and starts over.
  * After it the new files are complete, and the next start removes the old ones. Before a start, the host prepares the
  * new files of all its members, and renames them only if that has succeeded (host/data/migration.ts).
  *
- * For a new format, raise FORMAT_VERSION (base/format.ts), add the step from the previous format to the end of the
- * list, and keep the tests of all older formats.
+ * For a new format, raise FORMAT_VERSION (base/format.ts), and keep the tests of all older formats.
  */
 import { join } from 'node:path';
 import { assert } from '../base/assert.js';
 import { currentFolder, formatFolder, type Stamp, UNFINISHED_FOLDER } from '../base/format.js';
-import { migrateToFormat2 } from './format-2.js';
+import { rewriteMember } from './rewrite-member.js';
 import type { Disk } from './store/disk.js';
 import type { Files } from './store/files.js';
 import { checkOwner, inspectStamp } from './store/stamp.js';
 
-/**
- * Writes the contents of `from` to the empty directory `to`, in the next format. A migration may open `from` as members
- * of its format do, but must leave it complete. On return, everything in `to` is on disk, including the stamp of the
- * new format. `stamp` is that of `from`. Throws StorageError.
- */
-export type Migration = (disk: Disk, from: string, to: string, stamp: Stamp) => void;
-
 /** The files of a member in any format. Its directory may also have a user's files, or the lost+found of a mount. */
 const OWN_NAME = /^(stamp|log|uncertain-term|(wal|state|format)-\d+)(\.new)?$/;
-
-/** The first element migrates format 1 to format 2, and so on. */
-export const MIGRATIONS: readonly Migration[] = [migrateToFormat2];
 
 /**
  * Returns the directory with the member's files in the expected format, after migrating them if necessary. A new
  * directory is not changed. Throws StorageError `otherCluster`, `otherMember` or `format` (a newer one), and what a
  * migration throws.
  */
-export function migrateDirectory(
-  disk: Disk,
-  directory: string,
-  expected: Stamp,
-  steps: readonly Migration[] = MIGRATIONS,
-): string {
-  while (prepareMigration(disk, directory, expected, steps)) commitMigration(disk.files, directory);
+export function migrateDirectory(disk: Disk, directory: string, expected: Stamp): string {
+  if (prepareMigration(disk, directory, expected)) commitMigration(disk.files, directory);
   return findCurrentDirectory(disk.files, directory);
 }
 
 /**
- * Writes the member's files in the next format, and leaves the present ones current. Returns false if those have the
- * expected format. Throws like migrateDirectory, and then leaves no new files.
+ * Writes the member's files in the expected format, and leaves the present ones current. Returns false if those have
+ * that format. Throws like migrateDirectory, and then leaves no new files.
  */
-export function prepareMigration(disk: Disk, directory: string, expected: Stamp, steps = MIGRATIONS): boolean {
+export function prepareMigration(disk: Disk, directory: string, expected: Stamp): boolean {
   const { files } = disk;
   const unfinished = join(directory, UNFINISHED_FOLDER);
   const current = findCurrentDirectory(files, directory);
@@ -59,19 +42,13 @@ export function prepareMigration(disk: Disk, directory: string, expected: Stamp,
   if (stamp !== undefined) checkOwner(expected, stamp, current);
   removeLeftovers(directory, current, files);
   if (stamp === undefined || stamp.formatVersion === expected.formatVersion) return false;
-  const migrate = steps[stamp.formatVersion - 1];
-  assert(migrate !== undefined, 'no migration exists for this format', { format: stamp.formatVersion });
   files.makeDirectory(unfinished);
   try {
-    migrate(disk, current, unfinished, stamp);
+    rewriteMember(disk, { directory: current, stamp }, { directory: unfinished, stamp: expected });
   } catch (error) {
     files.remove(unfinished);
     throw error;
   }
-  assert(
-    inspectStamp(files, unfinished)?.formatVersion === stamp.formatVersion + 1,
-    'a migration writes the next format',
-  );
   return true;
 }
 

@@ -63,7 +63,6 @@ export interface MemberLimits
   readonly indexSnapshotBytesPerTurn?: number;
   readonly lateCommitBytesMax?: number;
   readonly lateCommitIntervalMs?: number;
-  readonly alignedCommitEntries?: number;
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
   readonly burstWrites?: number;
@@ -146,7 +145,7 @@ export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimi
     };
   } catch (error) {
     // The thread may continue to run other members.
-    void state?.store.close();
+    void state?.store.abandon();
     void log.abandon();
     throw error;
   }
@@ -203,7 +202,7 @@ export function applyConfChange({ log, raft, state }: OpenMember, entry: Entry):
   // The host stops the thread of a removed member when it learns of the removal. If this member restarted with the
   // previous configuration, it would need the removed member's vote again. Bootstrap entries need no commit. On a
   // full disk the commit waits, and a restart relies on the commit index that the log has stored with the configuration.
-  if (applied.requestId !== 0n) state.store.tryCommit();
+  if (applied.requestId !== 0n && state.store.tryCommit()) state.store.commitSync.sync();
   return applied;
 }
 
@@ -287,7 +286,7 @@ function openState(
     holdCompactions(state);
     return state;
   } catch (error) {
-    void store.close();
+    void store.abandon();
     throw error;
   }
 }
@@ -337,6 +336,7 @@ export function forkMember(
   rebuiltTerm = 0,
 ): void {
   const { boot, disk, log, state } = open;
+  state.store.commitSync.sync();
   forkState({
     from: stateDirectory(boot.directory, log.stateGeneration),
     metadata: log.metadataAt(state.store.appliedIndex),

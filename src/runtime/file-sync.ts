@@ -2,8 +2,8 @@
  * Makes files and directories durable. No other module calls Node's syncs: on macOS, libuv follows any failure of
  * F_FULLFSYNC with weaker syncs, which can succeed although the data are lost.
  */
-import { closeSync, fdatasyncSync, fsyncSync, openSync } from 'node:fs';
-import type { FileHandle } from 'node:fs/promises';
+import { closeSync, fdatasync, fdatasyncSync, fsyncSync, openSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { withPath } from './file-errors.js';
 import { platform } from './platform.js';
 import { type CallResult, loadMacosCalls } from './system-calls.js';
@@ -16,8 +16,6 @@ export type SyncMode = 'full' | 'batched';
 
 /** How macOS says that a file system lacks a sync. SMB reports ENOTSUP, and WebDAV reports ENOTTY. */
 const UNSUPPORTED_ERRORS = ['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'EINVAL', 'ENOSYS'];
-/** The errors that no harmless call leaves in errno. */
-const DISK_ERRORS = ['EIO', 'ENOSPC', 'EDQUOT', 'ENXIO', 'ENODEV', 'EROFS'];
 
 let macosSync = callMacosSync;
 
@@ -31,9 +29,13 @@ export function syncData(descriptor: number, mode: SyncMode = 'full'): void {
   if (!trySyncOnMacos(descriptor, mode)) fdatasyncSync(descriptor);
 }
 
-/** Like {@link syncData}, but blocks the thread only on macOS. */
-export async function syncDataAsync(file: FileHandle): Promise<void> {
-  if (!trySyncOnMacos(file.fd, 'full')) await file.datasync();
+/** Like {@link syncData}, in Node's thread pool. The descriptor must stay open meanwhile. */
+export async function syncDataAsync(descriptor: number, mode: SyncMode = 'full'): Promise<void> {
+  const calls = platform.hasFullSync ? loadMacosCalls() : undefined;
+  let result: CallResult | undefined;
+  do result = await calls?.[mode === 'full' ? 'fullSyncAsync' : 'fsyncAsync'](descriptor);
+  while (result === 'EINTR');
+  if (!hasSynced(result)) await promisify(fdatasync)(descriptor);
 }
 
 /** Makes the creations, renames and removals in a directory durable. */
@@ -52,15 +54,19 @@ function sync(path: string, flags: 'r' | 'r+', mode: SyncMode): void {
   }
 }
 
-/** Returns false if Node must make the sync: on other systems, without koffi, and if the file system lacks the call. */
 function trySyncOnMacos(descriptor: number, mode: SyncMode): boolean {
   if (!platform.hasFullSync) return false;
   let result: CallResult | undefined;
   do result = macosSync(descriptor, mode);
   while (result === 'EINTR');
+  return hasSynced(result);
+}
+
+/** Returns false if Node must make the sync: on other systems, without koffi, and if the file system lacks the call. */
+function hasSynced(result: CallResult | undefined): boolean {
   if (typeof result !== 'string') return result !== undefined;
   if (UNSUPPORTED_ERRORS.includes(result)) return false;
-  throw createSyncError(result);
+  throw Object.assign(new Error(`${result}: fsync failed`), { code: result, syscall: 'fsync' });
 }
 
 /** Makes the system call in this thread. Returns undefined without koffi. */
@@ -71,17 +77,4 @@ export function callMacosSync(descriptor: number, mode: SyncMode): CallResult | 
 /** Replaces {@link callMacosSync} in a thread that must not load koffi. */
 export function delegateMacosSyncs(delegate: typeof callMacosSync): void {
   macosSync = delegate;
-}
-
-/**
- * Returns the error of the disk that native code in this thread has ignored since the previous call. LMDB's sync on
- * macOS hides a failure as Node's does, and leaves only errno behind.
- */
-export function takeHiddenSyncError(): Error | undefined {
-  const code = platform.hasFullSync ? loadMacosCalls()?.takeErrno() : undefined;
-  return code !== undefined && DISK_ERRORS.includes(code) ? createSyncError(code) : undefined;
-}
-
-function createSyncError(code: string): Error {
-  return Object.assign(new Error(`${code}: fsync failed`), { code, syscall: 'fsync' });
 }

@@ -231,8 +231,9 @@ export interface MacosCalls {
   fsync(descriptor: number): CallResult;
   /** F_FULLFSYNC, which also flushes the drive's cache. */
   fullSync(descriptor: number): CallResult;
-  /** Returns the name of this thread's errno, if that is set, and clears it. */
-  takeErrno(): string | undefined;
+  /** The same two calls in Node's thread pool. */
+  fsyncAsync(descriptor: number): Promise<CallResult>;
+  fullSyncAsync(descriptor: number): Promise<CallResult>;
   ftok(path: string, id: number): CallResult;
   semget(key: number, count: number, flags: number): CallResult;
 }
@@ -254,23 +255,29 @@ export function loadMacosCalls(): MacosCalls | undefined {
 function bindMacosCalls(): MacosCalls {
   const koffi = loadKoffi();
   const library = koffi.load(null);
+  const toResult = (result: number): CallResult => (result === -1 ? nameErrno(koffi.errno()) : result);
   const bind = (declaration: string) => {
     const call = library.func(declaration);
-    return (...args: unknown[]): CallResult => {
-      const result = call(...args) as number;
-      return result === -1 ? nameErrno(koffi.errno()) : result;
-    };
+    return (...args: unknown[]): CallResult => toResult(call(...args));
   };
+  const bindAsync = (declaration: string) => {
+    const call = library.func(declaration);
+    return (...args: unknown[]) =>
+      new Promise<CallResult>((resolve, reject) => {
+        // koffi sets the call's errno only for the duration of this callback.
+        call.async(...args, (error: unknown, result: number) => (error ? reject(error) : resolve(toResult(result))));
+      });
+  };
+  const fsync = 'int fsync(int file)';
   // Apple's ARM processors pass variadic arguments differently, but this command takes none.
-  const control = bind('int fcntl(int file, int command)');
+  const fcntl = 'int fcntl(int file, int command)';
+  const control = bind(fcntl);
+  const controlAsync = bindAsync(fcntl);
   return {
-    fsync: bind('int fsync(int file)'),
+    fsync: bind(fsync),
     fullSync: descriptor => control(descriptor, F_FULLFSYNC),
-    takeErrno() {
-      const errno = koffi.errno();
-      koffi.errno(0);
-      return errno === 0 ? undefined : nameErrno(errno);
-    },
+    fsyncAsync: bindAsync(fsync),
+    fullSyncAsync: descriptor => controlAsync(descriptor, F_FULLFSYNC),
     ftok: bind('int ftok(const char *path, int id)'),
     semget: bind('int semget(int key, int count, int flags)'),
   };

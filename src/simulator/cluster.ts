@@ -421,6 +421,11 @@ export class SimulatedCluster {
       this.log(`${member.identity.name} syncs ${name}`);
       blocking.sync(drive);
     };
+    member.disk.scheduleSync = name => {
+      this.log(`${member.identity.name} syncs ${name} in the background`);
+      const endMs = drive.sync(this.time.nowMs);
+      return () => this.time.nowMs >= endMs;
+    };
     let isLast = true;
     try {
       const sleepMs = turn();

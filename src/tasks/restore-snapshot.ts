@@ -135,7 +135,7 @@ async function importInto(
       if (store.pendingBytes < COMMIT_BYTES_MAX && store.pendingOperations < COMMIT_OPERATIONS_MAX) continue;
       store.commit();
       await syncing;
-      if (durable) syncing = syncDataAsync(data);
+      if (durable) syncing = syncDataAsync(data.fd);
     }
   } finally {
     // A failed sync must fail the restore, because a later one can succeed although pages are lost.

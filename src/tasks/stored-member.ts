@@ -37,7 +37,7 @@ export async function withLog<Result>(
   // Without a stamp, the open would create a log.
   if (stamp === undefined) return undefined;
   checkOwner({ clusterId, memberId: id, formatVersion: FORMAT_VERSION }, stamp, directory);
-  const log = RaftLog.open({ disk: lmdbDisk, directory, stamp });
+  const log = RaftLog.open({ disk: lmdbDisk, directory, stamp, isReadOnly: stamp.formatVersion < FORMAT_VERSION });
   try {
     return await use(log);
   } finally {

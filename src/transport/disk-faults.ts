@@ -95,18 +95,24 @@ export class DiskFaultCells {
 
   /** Call on every fsync. Applies the delay, and throws if a failure was injected. */
   sync(): void {
-    this.delay();
-    this.failIfDue();
+    this.#delay();
+    this.#failIfDue();
   }
 
-  /** Throws if a failure was injected, once. */
-  failIfDue(): void {
+  /** Like {@link sync}, for an fsync in the background. Returns a function that tells whether the delay has ended. */
+  beginSync(): () => boolean {
+    this.#failIfDue();
+    const startedMs = realClock.nowMs();
+    return () => realClock.nowMs() - startedMs >= this.delayMs;
+  }
+
+  #failIfDue(): void {
     if (Atomics.exchange(this.#cells, FAIL_NEXT_SYNC, 0) === 0) return;
     throw Object.assign(new Error('EIO: i/o error, fdatasync'), { code: 'EIO', syscall: 'fdatasync' });
   }
 
   /** Blocks for the delay, which may change meanwhile. */
-  delay(): void {
+  #delay(): void {
     if (this.delayMs === 0) return;
     this.#onDelay?.();
     const startedMs = realClock.nowMs();

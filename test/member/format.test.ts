@@ -1,7 +1,7 @@
 /**
- * An independent, byte-by-byte description of formats 1 and 2. They differ only in the stamp's version and in long keys,
- * which system-migration.test.ts describes for format 1. A change that fails these tests is a new format and needs a
- * migration.
+ * An independent, byte-by-byte description of formats 1 to 3. They differ in the stamp's version, in long keys, which
+ * system-migration.test.ts describes for format 1, and in the durable meta of format 3. A change that fails these tests is
+ * a new format and needs a migration.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -58,7 +58,7 @@ async function treeOf(directory: string, what: 'log' | 'state'): Promise<[string
   return found;
 }
 
-for (const formatVersion of [1, 2]) {
+for (const formatVersion of [1, 2, 3]) {
   const stamp = stampOf(formatVersion);
   const owner = { ...STAMP, formatVersion };
 
@@ -131,7 +131,7 @@ for (const formatVersion of [1, 2]) {
   });
 }
 
-test('format 2: a key of more than 128 bytes is hashed, and precedes its value', async t => {
+test('formats 2 and 3: a key of more than 128 bytes is hashed, and precedes its value', async t => {
   const directory = temporaryDirectory(t);
   const store = StateStore.open({ disk: lmdbDisk, directory, stamp: STAMP, mapSizeBytes: 1 << 30 });
   const literal = 'n'.repeat(128);
@@ -143,4 +143,16 @@ test('format 2: a key of more than 128 bytes is hashed, and precedes its value',
     [hex([0x18, 0], literal), sealed(0x18, 'value')],
     [hex([0x18, 1], createHash('sha256').update(hashed).digest()), sealed(0x18, u32(129), hashed, 'value')],
   ]);
+});
+
+test("format 3: both meta pages of a data file have a copy of the durable commit's meta", async t => {
+  const directory = temporaryDirectory(t);
+  // This is the first transaction, so LMDB writes its second meta page.
+  const store = StateStore.open({ disk: lmdbDisk, directory, stamp: STAMP, mapSizeBytes: 1 << 30 });
+  const pageBytes = store.pageBytes();
+  await store.close();
+  const file = readFileSync(join(directory, 'data.mdb'));
+  const meta = file.subarray(pageBytes + 40, pageBytes + 160);
+  assert.equal(hex(meta.subarray(112)), hex(u64(1)));
+  for (const start of [512, pageBytes + 512]) assert.equal(hex(file.subarray(start, start + 124)), sealed(0, meta));
 });

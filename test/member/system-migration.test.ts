@@ -1,24 +1,26 @@
-/** The migration of format 1 to format 2, with a crash at each step. */
+/** The migration of older formats, with a crash at each step. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { FORMAT_VERSION } from '../../src/base/format.js';
 import { RaftLog } from '../../src/member/log/raft-log.js';
-import { MIGRATIONS, type Migration, migrateDirectory } from '../../src/member/migration.js';
+import { migrateDirectory, prepareMigration } from '../../src/member/migration.js';
+import { dataFileIn } from '../../src/member/store/disk.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
-import { encodeStamp, type Stamp } from '../../src/member/store/stamp.js';
+import { encodeStamp, inspectStamp, type Stamp } from '../../src/member/store/stamp.js';
 import { stateDirectory } from '../../src/member/store/state-directory.js';
 import { StateStore } from '../../src/member/store/state-store.js';
 import { StorageError, StorageErrorKind } from '../../src/member/store/storage-error.js';
 import { encodeSmallValue, smallKey } from '../../src/member/store/tables.js';
+import { unpackSample } from '../host/data/samples.js';
 import { CrashPoints } from '../support/crash-points.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { watchedDisk } from '../support/watched-disk.js';
 import { CONF_STATE, contentOf, entries, hardState } from './log/support.js';
 
 const first: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: 1 };
-const second: Stamp = { ...first, formatVersion: 2 };
+const newest: Stamp = { ...first, formatVersion: FORMAT_VERSION };
 const zero = { main: 0, sub: 0 };
 
 /** No fsync is needed, because these tests only kill the process. */
@@ -63,9 +65,9 @@ async function createFormat1Directory(directory: string): Promise<void> {
   await log.abandon();
 }
 
-async function contentAsFormat2(directory: string): Promise<unknown> {
-  const log = openLog(directory, second);
-  const state = openState(directory, second, log.stateGeneration);
+async function readMigrated(directory: string): Promise<unknown> {
+  const log = openLog(directory, newest);
+  const state = openState(directory, newest, log.stateGeneration);
   const records: unknown[] = [];
   state.scanRecords(zero, (main, _, tombstone, value) => records.push([main, tombstone, ...value]) > 0);
   const content = {
@@ -102,14 +104,14 @@ test('an older format is migrated, whichever step the process is killed at', asy
     const directory = join(base, `${steps}`);
     cpSync(join(base, 'old'), directory, { recursive: true });
     points.crashAfter(steps);
-    isDone = await points.live(() => void migrateDirectory(disk, directory, second));
+    isDone = await points.live(() => void migrateDirectory(disk, directory, newest));
     let current = '';
     await points.live(() => {
-      current = migrateDirectory(disk, directory, second);
+      current = migrateDirectory(disk, directory, newest);
     });
-    assert.equal(current, join(directory, 'format-2'));
-    assert.deepEqual(readdirSync(directory), ['format-2'], `killed at step ${steps}`);
-    assert.deepEqual(await contentAsFormat2(current), expected, `killed at step ${steps}`);
+    assert.equal(current, join(directory, 'format-3'));
+    assert.deepEqual(readdirSync(directory), ['format-3'], `killed at step ${steps}`);
+    assert.deepEqual(await readMigrated(current), expected, `killed at step ${steps}`);
   }
   assert.ok(steps > 30, `${steps} steps`);
 });
@@ -122,7 +124,7 @@ for (const isBootstrapped of [false, true]) {
     const describe = (log: RaftLog) => [log.bootstrapped, log.initialState(), contentOf(log)];
     const before = describe(old);
     await old.abandon();
-    const log = openLog(migrateDirectory(disk, directory, second), second);
+    const log = openLog(migrateDirectory(disk, directory, newest), newest);
     const after = describe(log);
     await log.abandon();
     assert.deepEqual(after, before);
@@ -136,39 +138,38 @@ test('a migration that runs out of space removes its files, and can be repeated'
   const full = watchedDisk(disk, what => {
     if (what === 'state') throw new StorageError(StorageErrorKind.NoSpace, 'injected');
   });
-  assert.throws(() => migrateDirectory(full, directory, second), { kind: 'noSpace' });
+  assert.throws(() => migrateDirectory(full, directory, newest), { kind: 'noSpace' });
   assert.deepEqual(readdirSync(directory), before);
-  assert.deepEqual(await contentAsFormat2(migrateDirectory(disk, directory, second)), expected);
+  assert.deepEqual(await readMigrated(migrateDirectory(disk, directory, newest)), expected);
 });
 
-test('migrations run in sequence, and a directory in the current format is left unchanged', async t => {
+test('a directory in the current format is left unchanged', async t => {
   const directory = temporaryDirectory(t);
-  const restamp: Migration = (_disk, _from, to, stamp) => {
-    writeFileSync(join(to, 'stamp'), encodeStamp({ ...stamp, formatVersion: stamp.formatVersion + 1 }));
-  };
-  assert.equal(migrateDirectory(disk, directory, first, []), directory);
-  writeFileSync(join(directory, 'stamp'), encodeStamp(first));
-  assert.equal(migrateDirectory(disk, directory, first, []), directory);
-  const third = { ...first, formatVersion: 3 };
-  const current = migrateDirectory(disk, directory, third, [restamp, restamp]);
-  assert.equal(current, join(directory, 'format-3'));
-  assert.deepEqual(readFileSync(join(current, 'stamp')), Buffer.from(encodeStamp(third)));
+  await createFormat1Directory(directory);
+  const current = migrateDirectory(disk, directory, newest);
   const { mtimeMs } = statSync(directory);
-  assert.equal(migrateDirectory(disk, directory, third, [restamp, restamp]), current);
+  assert.equal(migrateDirectory(disk, directory, newest), current);
   assert.equal(statSync(directory).mtimeMs, mtimeMs);
+});
+
+test('a migration that is only prepared changes no data file that an earlier release uses', t => {
+  const base = temporaryDirectory(t);
+  unpackSample('release-0.7.0', base);
+  const directory = join(base, 'kvorum.data', 'm1');
+  const readDataFiles = () => ['log', 'state-1'].map(name => readFileSync(dataFileIn(join(directory, name))));
+  const before = readDataFiles();
+  const stamp = { ...inspectStamp(disk.files, directory)!, formatVersion: FORMAT_VERSION };
+  assert.equal(prepareMigration(disk, directory, stamp), true);
+  assert.deepEqual(readDataFiles(), before);
 });
 
 test("a newer format and another member's files are rejected without changes", async t => {
   const directory = temporaryDirectory(t);
-  mkdirSync(join(directory, 'format-2'));
-  writeFileSync(join(directory, 'format-2', 'stamp'), encodeStamp(second));
+  mkdirSync(join(directory, 'format-3'));
+  writeFileSync(join(directory, 'format-3', 'stamp'), encodeStamp(newest));
   writeFileSync(join(directory, 'stamp'), encodeStamp(first));
-  assert.throws(() => migrateDirectory(disk, directory, first, []), /written in format 2, newer than format 1/);
-  const other = { ...second, memberId: 5n };
+  assert.throws(() => migrateDirectory(disk, directory, first), /written in format 3, newer than format 1/);
+  const other = { ...newest, memberId: 5n };
   assert.throws(() => migrateDirectory(disk, directory, other), /belongs to member a1, not to member 5/);
-  assert.deepEqual(readdirSync(directory), ['format-2', 'stamp']);
-});
-
-test('there is a migration from every older format', () => {
-  assert.equal(MIGRATIONS.length, FORMAT_VERSION - 1);
+  assert.deepEqual(readdirSync(directory), ['format-3', 'stamp']);
 });

@@ -149,6 +149,7 @@ function append(member: OpenMember, acknowledged: AcknowledgedState, entries: nu
 }
 
 function compact({ log, state }: OpenMember, kept: number, nowMs: number): void {
+  state.store.commitSync.sync();
   log.compact(state.store.durableAppliedIndex - kept);
   for (const later of [0, 2_000, 4_000]) while (log.flushIfDue(nowMs + later));
 }

@@ -89,6 +89,8 @@ for (const [name, make] of Object.entries(disks)) {
       assert.deepEqual(contentOf(view), ['a=1a', 'c=1c', 'd=1d', 'e=1e'], 'a view does not see later commits');
       assert.equal(environment.heldViews, 1);
       view.done();
+      environment.commitSync.sync();
+      environment.commit(100, writer => writer.put(bytes('unsynced'), bytes('lost')));
       await environment.close();
       assert.throws(() => environment.entries() + environment.heldViews + (environment.get(bytes('a'))?.length ?? 0));
       const again = open(place);
@@ -101,6 +103,7 @@ for (const [name, make] of Object.entries(disks)) {
       const place = await make(t);
       const environment = open(place);
       environment.commit(10, writer => writer.put(bytes('a'), bytes('1')));
+      environment.commitSync.sync();
       assert.throws(() => environment.commit(1 << 30, () => assert.fail('it began')), fails('mapFull'));
       const failing = (): void =>
         environment.commit(10, writer => {
@@ -172,7 +175,7 @@ test('a power cut keeps synced data and only some sectors of unsynced data', () 
   assert.deepEqual([...fates].sort(), ['ss 1', 'ss 2', 'su 1', 'su 2', 'us 1', 'us 2', 'uu 1', 'uu 2']);
 });
 
-test('a power cut may lose a batched sync, unless a full sync or a commit has followed it', () => {
+test('a power cut may lose a batched sync, unless a full sync or a first commit has followed it', () => {
   const file = normalize('/d/a');
   const listFates = (follow: (disk: SimulatedDisk) => void) => {
     const fates = new Set<string | undefined>();

@@ -9,15 +9,15 @@ interface SlowLoad extends Partial<Setup>, Pick<Workload, 'isMonitored'> {
   readonly limits: Record<'mean' | 'p99', number>;
 }
 
-/** With a sixth of the default sizes, a member commits as often as at six times the rate. */
-const LIMITS = { commitRecordsMax: 1_000, alignedCommitEntries: 833, lateCommitBytesMax: 42 << 10 };
+/** With a sixth of the default sizes, a member commits and syncs as often as at six times the rate. */
+const LIMITS = { commitRecordsMax: 1_000, lateCommitIntervalMs: 833, lateCommitBytesMax: 42 << 10 };
 
 /** Loads of 1,000 puts/s, by the members that receive them. Each limit is a few percent above today's figure. */
 export const SLOW_LOADS = {
-  'all members': { limits: { mean: 1.72, p99: 4.1 } },
-  'the leader': { at: 'leader', limits: { mean: 1.66, p99: 3.9 } },
-  'all members, with Status requests': { isMonitored: true, limits: { mean: 1.72, p99: 4.1 } },
-  'all members, which share a drive': { drives: 'shared', limits: { mean: 5.4, p99: 14 } },
+  'all members': { limits: { mean: 1.8, p99: 3.9 } },
+  'the leader': { at: 'leader', limits: { mean: 1.8, p99: 3.9 } },
+  'all members, with Status requests': { isMonitored: true, limits: { mean: 1.87, p99: 4.1 } },
+  'all members, which share a drive': { drives: 'shared', limits: { mean: 4.9, p99: 11.8 } },
 } as const satisfies Record<string, SlowLoad>;
 
 /** Runs a load, and asserts that the waits of its puts are within its limits. Returns them as text. */

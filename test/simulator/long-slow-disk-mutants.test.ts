@@ -114,17 +114,17 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
     to: 'BATCHES_PER_RACE = Infinity',
     scenario: 'a follower whose fsyncs take twice as long leaves the quorum',
   },
-  'a large buffer is committed every 100 ms': {
+  'the state is synced after each commit': {
     file: 'server/storage-maintenance',
-    from: 'syncTimer.isSlow || pendingBytes',
-    to: 'pendingBytes',
+    from: 'commitSync.isSyncing || !mayWait',
+    to: 'true',
     load: 'all members',
   },
-  'Status commits the store': {
-    file: 'calls/maintenance',
-    from: '!syncTimer.isSlow',
-    to: 'true',
-    load: 'all members, with Status requests',
+  'a commit of the state ends the deferral of a follower': {
+    file: 'server/storage-maintenance',
+    from: 'log.hasDeferred ||',
+    to: '',
+    load: 'all members, which share a drive',
   },
   'the target of a transfer defers its writes': {
     file: 'batching/standby',
@@ -132,17 +132,17 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
     to: '',
     scenario: 'a leadership transfer does not wait for deferred writes',
   },
-  'each member commits at its own index': {
-    file: 'server/storage-maintenance',
-    from: 'this.#isAlignedCommitDue()',
-    to: 'false',
-    scenario: 'members whose last commits differ commit at the same index again',
-  },
-  'background work keeps its small steps': {
+  'the WAL grows in small steps': {
     file: 'log/sync-timer',
     from: 'STEP_SCALE_MAX = 8',
     to: 'STEP_SCALE_MAX = 1',
-    scenario: 'an idle member moves its log to LMDB in larger steps',
+    scenario: 'clients at all members share one fsync of 100 ms',
+  },
+  'a turn waits for the sync of the state': {
+    file: 'server/storage-maintenance',
+    from: 'commitSync.advance();',
+    to: 'commitSync.sync();',
+    scenario: 'no turn waits for the sync of a store',
   },
 };
 

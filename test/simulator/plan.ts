@@ -204,7 +204,7 @@ export function generatePlan(seed: number, calls = 200): Plan {
     ...fault,
     at: oneOf(...TRIGGERS),
   }));
-  const withoutDrives = {
+  return {
     ...plan,
     members: prng.nextBelow(8) === 0 ? oneOf(1, 2) : plan.members,
     // With the larger step, all IDs have the same lower half.
@@ -215,11 +215,6 @@ export function generatePlan(seed: number, calls = 200): Plan {
     faults: [...faults, ...labFaults, ...damageFaults, ...transitionFaults, ...triggered].sort(
       (a, b) => a.after - b.after,
     ),
-  };
-  if (prng.nextBelow(3) > 0) return { ...withoutDrives, syncMs: [] };
-  return {
-    ...withoutDrives,
-    syncMs: oneOf<Plan['syncMs']>([3], [20], [1, 5, 20], 3),
-    limits: isSmall ? { ...withoutDrives.limits, alignedCommitEntries: oneOf(3, 20, 5_000) } : {},
+    syncMs: prng.nextBelow(3) > 0 ? [] : oneOf<Plan['syncMs']>([3], [20], [1, 5, 20], 3),
   };
 }

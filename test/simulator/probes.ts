@@ -84,9 +84,9 @@ export class Probes {
       }),
       wrap(Raft.prototype, 'findInconsistency', call => countIf(call() === undefined, 'messages of remote peers')),
       wrap(StateStore.prototype, 'tryCommit', (call, store) => {
-        const before = store.durableAppliedIndex;
+        const { isDirty } = store;
         countIf(!call(), 'commits delayed by a full disk');
-        if (store.durableAppliedIndex > before) fire('a commit of the store');
+        if (isDirty && !store.isDirty) fire('a commit of the store');
       }),
       wrap(SpacePolicy.prototype, 'tryWrite', (call, _, _write, bytes = 0) =>
         countIf(!call() && bytes > 0, 'commits rejected despite free space'),

@@ -20,10 +20,19 @@ const MUTANTS: Readonly<Record<string, Omit<Edit, 'file'> & { readonly message: 
     to: "const previous = Atomics.load(cells, BEGUN); yield 'fsync';",
     message: LOST_WRITE,
   },
-  'a member skips its fsync': { from: "yield 'fsync';", to: '', message: LOST_WRITE },
+  'a member skips its fsync': {
+    from: "yield 'fsync';\n        const previous",
+    to: 'const previous',
+    message: LOST_WRITE,
+  },
+  'a sync in the background joins a flush in progress': {
+    from: '(Atomics.load(cells, BEGUN) + 1) | 0',
+    to: 'Atomics.load(cells, BEGUN)',
+    message: LOST_WRITE,
+  },
   'a member joins the flush of another device': {
-    from: '!this.#isSharedDevice(device)',
-    to: 'false',
+    from: 'own !== 0n && Atomics.load(this.#device, 0) === own',
+    to: 'true',
     message: LOST_WRITE,
   },
   'a failed flush fails only the member that has begun it': {
@@ -67,9 +76,9 @@ for (const [name, { message, ...edit }] of Object.entries(MUTANTS)) {
 test('the announced members share one flush, which begins when the last has arrived', () => {
   const { machine, writers } = createWriters(true);
   machine.flush.announceAppends(2);
-  writers[0].append('wal');
+  writers[0].append();
   machine.run(3);
-  writers[1].append('wal');
+  writers[1].append();
   machine.run(100);
   assert.deepEqual([machine.flushes, writers[1].lastSyncMs], [1, FLUSH_MS]);
 });
@@ -78,37 +87,51 @@ test('a member that does not arrive delays one sync by one flush, and the next o
   const { machine, writers } = createWriters(true);
   machine.flush.announceAppends(2);
   for (const flushes of [2, 1]) {
-    writers[0].append('wal');
+    if (flushes === 1) machine.flush.announceAppends(1);
+    writers[0].append();
     machine.run(100);
     assert.equal(writers[0].lastSyncMs, flushes * FLUSH_MS);
   }
 });
 
-test('the sync of a WAL does not wait for a commit', () => {
+test('a sync in the background uses the next flush of a WAL, and does not count as an announced one', () => {
   const { machine, writers } = createWriters(true);
-  machine.flush.announceCommit();
-  writers[0].append('wal');
+  machine.flush.announceAppends(2);
+  writers[0].append('syncInBackground');
+  for (const writer of writers.slice(1)) {
+    machine.run(3);
+    writer.append();
+  }
   machine.run(100);
-  assert.equal(writers[0].lastSyncMs, FLUSH_MS);
+  assert.deepEqual([machine.flushes, ...writers.map(({ beganMs }) => beganMs)], [1, undefined, undefined, undefined]);
+});
+
+test('members that sync at nearly the same time share a flush without an announcement', () => {
+  const { machine, writers } = createWriters(true);
+  for (const writer of writers) {
+    writer.append();
+    machine.run(0.5);
+  }
+  machine.run(100);
+  assert.equal(machine.flushes, 1);
+});
+
+test('members that arrive during a flush share the next one', () => {
+  const { machine, writers } = createWriters(true);
+  for (const writer of writers) {
+    writer.append();
+    machine.run(6);
+  }
+  machine.run(100);
+  assert.equal(machine.flushes, 2);
 });
 
 test('no member waits for another on a drive whose flushes overlap', () => {
   const { machine, writers } = createWriters(false);
   machine.flush.announceAppends(2);
-  writers[0].append('wal');
+  writers[0].append();
   machine.run(3);
-  writers[1].append('wal');
+  writers[1].append();
   machine.run(100);
   assert.deepEqual([writers[0].lastSyncMs, writers[1].lastSyncMs], [FLUSH_MS, FLUSH_MS]);
-});
-
-test('commits that end one flush apart share the flush of their meta pages', () => {
-  const { machine, writers } = createWriters(true);
-  for (const _ of writers) machine.flush.announceCommit();
-  for (const writer of writers) {
-    machine.run(FLUSH_MS);
-    writer.append('commit');
-  }
-  machine.run(100);
-  assert.deepEqual([machine.flushes, ...writers.map(({ beganMs }) => beganMs)], [1, undefined, undefined, undefined]);
 });

@@ -7,7 +7,7 @@ import { join, sep } from 'node:path';
 import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk } from '../../src/simulator/disk/disk.js';
 import { VirtualTime } from '../../src/simulator/time.js';
-import { type FlushWait, SharedFlush, type SyncGroup, type SyncSteps } from '../../src/transport/shared-flush.js';
+import { type FlushWait, SharedFlush, type SyncSteps } from '../../src/transport/shared-flush.js';
 import { EventCounts } from '../support/required-events.js';
 
 export const FLUSH_MS = 18;
@@ -61,7 +61,7 @@ export class Machine {
   warmUp(writers: readonly Writer[]): void {
     for (let round = 0; round < 4; round += 1) {
       for (const writer of writers) {
-        writer.append('wal');
+        writer.append();
         this.run(1);
       }
       this.run(10 * FLUSH_MS);
@@ -109,14 +109,14 @@ export class Writer {
     return [...this.drive.disk.files.read(this.#file)!, 0].indexOf(0);
   }
 
-  append(group: SyncGroup): void {
+  append(method: 'sync' | 'syncInBackground' = 'sync'): void {
     const { flush, time, failures } = this.#machine;
     if (this.isDown || this.beganMs !== undefined) return;
     this.beganMs = time.nowMs;
     this.#failuresBefore = failures;
     this.#hasFlushed = false;
     this.drive.disk.files.write(this.#handle, Uint8Array.of(1), 1, this.durableBytes);
-    this.#step(flush.sync(group, this.drive.device, () => time.nowMs));
+    this.#step(flush[method](this.drive.device, () => time.nowMs));
   }
 
   #step(steps: SyncSteps, failure?: Error): void {
@@ -200,8 +200,7 @@ export function runUntilPowerCut(seed: number): Machine['events'] {
       if (writer.isFlushing && !writer.isDown) events.count('members terminated in a flush');
       writer.isDown = true;
     } else if (action < 8) flush.announceAppends(1 + prng.nextBelow(3));
-    else if (action < 12) flush.announceCommit();
-    else writer.append(action < 18 ? 'commit' : 'wal');
+    else writer.append(action < 18 ? 'syncInBackground' : 'sync');
     machine.run(prng.nextFloat() * 12);
   }
   if (prng.nextBelow(4) === 0) machine.run(SYNC_MS_MAX);

@@ -1,11 +1,9 @@
 /** Scenarios on a slow disk. They are not in a test file, because the tests of mutants load them too. */
 import assert from 'node:assert/strict';
 import { Drive } from '../../src/simulator/blocking-syncs.js';
-import { Scalar } from '../../src/transport/metric-cells.js';
 import { Method } from '../../src/wire/methods.js';
-import { decodeMessage, encodeMessage } from '../support/messages.js';
-import { Caller } from './caller.js';
-import { countSamples, KEY, type LoadFixture, withLoadFixture } from './load-fixture.js';
+import { encodeMessage } from '../support/messages.js';
+import { KEY, type LoadFixture, withLoadFixture } from './load-fixture.js';
 import { meanOf, measureWaits, type Setup, SYNC_MS, slowDown, type Workload } from './slow-workload.js';
 
 export { checkWaits } from './fsync-waits.js';
@@ -61,25 +59,6 @@ export const SCENARIOS = {
   'clients whose values fill a batch keep the disk busy': () =>
     checkMean(6.5, { clients: 12, pauseMs: [8, 9], valueBytes: 400 << 10, limits: { ringBytes: 16 << 20 } }, {}),
 
-  'Status reports the size of buffered writes, and commits nothing': () =>
-    withLoadFixture(fixture => {
-      const { leader } = fixture;
-      const countCommits = () => countSamples(leader, 'backendCommit');
-      warmUp(fixture);
-      const commits = countCommits();
-      for (let number = 0; number < 20; number += 1)
-        fixture.call(leader, 'Put', { key: KEY, value: Buffer.alloc(100_000) });
-      const sizes: number[] = [];
-      const onResponse = (reply: Uint8Array): void => {
-        const { dbSize, dbSizeInUse } = decodeMessage('StatusResponse', reply);
-        sizes.push(Number(dbSize), Number(dbSizeInUse));
-      };
-      new Caller(fixture.cluster).send(leader, Method.Status, new Uint8Array(), { onResponse });
-      fixture.wait(300);
-      sizes.push(leader.metrics.get(Scalar.dbSizeBytes), leader.metrics.get(Scalar.dbSizeInUseBytes));
-      assert.deepEqual([sizes.map(bytes => Math.floor(bytes / 1e5)), countCommits()], [[20, 20, 20, 20], commits]);
-    }),
-
   'a leadership transfer does not wait for deferred writes': () => {
     const waits = forEachFollower((fixture, at) => {
       const target = fixture.followers[at]!;
@@ -92,33 +71,19 @@ export const SCENARIOS = {
     assert.ok(Math.max(...waits) < 3.5, `${waits}`);
   },
 
-  'members whose last commits differ commit at the same index again': () =>
-    withLoadFixture(
-      fixture => {
-        const { members } = fixture.cluster;
-        const countIndexes = () => new Set(members.map(each => each.running!.state.store.durableAppliedIndex)).size;
-        warmUp(fixture);
-        fixture.wait(300);
-        fixture.leader.running!.state.store.commit();
-        assert.equal(countIndexes(), 2);
-        for (let number = 0; number < 40; number += 1) fixture.call(members[number % 3]!, 'Put');
-        assert.equal(countIndexes(), 1);
-      },
-      { limits: { alignedCommitEntries: 50 } },
-    ),
-
-  'an idle member moves its log to LMDB in larger steps': () => {
+  'no turn waits for the sync of a store': () => {
     const lines: string[] = [];
     withLoadFixture(
       fixture => {
         warmUp(fixture);
-        fixture.puts(20);
+        lines.length = 0;
+        for (let number = 0; number < 100; number += 1)
+          fixture.call(fixture.leader, 'Put', { key: KEY, value: Buffer.alloc(10_000) });
         fixture.wait(20_000);
-        const syncs = lines.filter(line => line === `${fixture.leader.identity.name} syncs data.mdb`);
-        // The 32 entries take four moves, and the state takes one commit. Each has two fsyncs.
-        assert.equal(syncs.length, 10);
+        const syncs = new Set(lines.flatMap(line => /syncs data\.mdb.*/.exec(line) ?? []));
+        assert.deepEqual([...syncs], ['syncs data.mdb in the background']);
       },
-      { log: (_, line) => lines.push(line), limits: { moveEntriesMax: 1 } },
+      { log: (_, line) => lines.push(line) },
     );
   },
 } as const;

@@ -45,14 +45,14 @@ const TABLES: Record<Setup['drives'], string> = {
     12 clients with pauses          1.65     1.65     1.65     1.70     1.90     1.70
     100 clients with pauses         1.75     1.75     1.75     1.75     2.00     1.70
     a put every 400 ms              1.10     1.10     1.10     1.10     1.12     1.10
-    50 puts/s                       1.50     1.50     1.50     1.50     1.75     1.50
+    50 puts/s                       1.50     1.50     1.50     1.50     1.85     1.50
     1,000 puts/s                    1.60     1.65     1.60     1.65     1.85     1.60
     watch events of 2 clients       1.10     1.15     1.10     1.15     1.15     1.15
     watch events of 200 puts/s      1.65     1.70     1.65     1.65     1.70     1.65
     reads beside 3 clients          0.55     0.60     0.55     0.60     0.65     0.60
     reads beside 200 puts/s         1.15     0.95     0.95     1.20     1.25     1.35
-    keep-alives beside 3 clients    0.50     0.55     0.55     0.55     0.60     0.55
-    keep-alives beside 200 puts/s   0.70     0.70     0.70     1.30     1.30     1.20`,
+    keep-alives beside 3 clients    0.50     0.55     0.55     0.55     0.60     0.58
+    keep-alives beside 200 puts/s   0.60     0.60     0.62     1.35     1.20     1.30`,
   shared: `
                                     requests at the leader     requests at all members
     one follower is                 healthy  slow     stopped  healthy  slow     stopped
@@ -71,10 +71,10 @@ const TABLES: Record<Setup['drives'], string> = {
     1,000 puts/s                    3.30     3.20     3.20     3.35     3.30     3.20
     watch events of 2 clients       2.30     2.15     2.10     2.40     2.20     2.15
     watch events of 200 puts/s      3.65     3.35     3.30     3.80     3.35     3.30
-    reads beside 3 clients          0.50     0.55     1.05     0.70     0.80     1.05
-    reads beside 200 puts/s         0.45     0.55     1.25     1.45     1.90     2.10
+    reads beside 3 clients          0.35     0.45     1.05     0.80     0.75     1.05
+    reads beside 200 puts/s         0.48     0.45     1.25     1.90     1.75     2.25
     keep-alives beside 3 clients    0.40     0.30     0.35     0.90     0.80     0.80
-    keep-alives beside 200 puts/s   0.55     0.35     0.50     1.50     1.75     1.70`,
+    keep-alives beside 200 puts/s   0.48     0.35     0.42     1.55     1.70     1.80`,
 };
 
 const COLUMNS = (['leader', 'all'] as const).flatMap(at =>

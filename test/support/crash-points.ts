@@ -19,6 +19,7 @@ const FILE_CHANGES = [
   'write',
   'writeChunks',
   'datasync',
+  'beginDatasync',
   'rename',
   'syncDirectory',
   'makeDirectory',
@@ -122,6 +123,7 @@ export class CrashPoints {
         };
         commit.call(environment, bytes, counted, removals);
       };
+      this.watch(t, environment, ['discard']);
       this.#environments.add(environment);
       return environment;
     });

@@ -41,8 +41,9 @@ export class MemoryStateStore extends StateStore {
     return count;
   }
 
-  /** Returns a copy of the store as a restart would find it now. This store remains usable. */
+  /** Returns a copy of the store as a restart would find it after a sync. This store remains usable. */
   crash(): MemoryStateStore {
+    this.commitSync.sync();
     const store = new MemoryStateStore(this.#disk.fork());
     store.reportedSizeBytes = this.reportedSizeBytes;
     return store;

@@ -2,14 +2,14 @@
  * Writes snapshots of the key index next to the state, so that startup need not read every record
  * (mvcc/index-snapshot.ts).
  *
- *   due ─> started at the end of a turn ─> a slice each turn ─> a commit references it ─> the previous one is removed
+ *   due ─> started at the end of a turn ─> a slice each turn ─> a durable commit references it ─> the old one is removed
  *
  * A snapshot is due when startup would have to read many records that are newer than the last one. Writing it costs
  * about as much as reading a fiftieth of the records. Under load one is written every ten seconds, or sooner at a high
  * write rate, if a quarter of the records are new; otherwise after a second without writes, and when the member stops.
  *
  * Under load the writes set the pace: each adds a kilobyte to the copy. All members begin at the same record, and
- * at full speed they would take every core from the writes. The removal of the previous snapshot has the same pace.
+ * at full speed they would take every core from the writes.
  *
  * Index snapshots affect only startup time. Non-durable clusters write none, and none is written while disk space is
  * low.
@@ -17,12 +17,7 @@
 import type { HostLink } from '../host-link.js';
 import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
 import type { OpenMember } from '../open.js';
-import {
-  IndexSnapshotFile,
-  type IndexSnapshotRef,
-  removeOtherIndexSnapshots,
-  truncateIndexSnapshot,
-} from '../store/index-snapshot-file.js';
+import { IndexSnapshotFile, type IndexSnapshotRef, removeOtherIndexSnapshots } from '../store/index-snapshot-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import type { StateStore } from '../store/state-store.js';
 
@@ -67,8 +62,8 @@ export class IndexSnapshotWriter {
   #pending: PendingSnapshot | undefined;
   /** The last complete file. It stays in the directory when a compaction or a rollback invalidates it. */
   #current: IndexSnapshotRef | undefined;
-  /** The rest of the file that the current one has replaced. */
-  #obsolete: IndexSnapshotRef | undefined;
+  /** Whether a start could still open a commit that references the previous file. */
+  #keepsPrevious = false;
   /** Mvcc.addedRecords at the last slice. */
   #sliceRecords = 0;
   /** When the next snapshot may begin. */
@@ -100,28 +95,25 @@ export class IndexSnapshotWriter {
     const isIdle = nowMs >= this.#idleAtMs;
     const intervalRecords = INTERVAL_RECORDS_FACTOR * this.#recordsMin;
     const isDue = isIdle || nowMs >= this.#dueMs || addedRecords - this.#records.begun >= intervalRecords;
-    if (!this.#isBusy && isDue && this.#isWorthwhile(isIdle ? IDLE_SHARE_MIN : RECORDS_SHARE_MIN)) {
+    const isBusy = this.#pending !== undefined || this.#keepsPrevious;
+    if (!isBusy && isDue && this.#isWorthwhile(isIdle ? IDLE_SHARE_MIN : RECORDS_SHARE_MIN)) {
       this.#dueMs = nowMs + this.#intervalMs;
       this.#idleAtMs = Number.POSITIVE_INFINITY;
       this.#begin();
     }
-    return this.#step(Math.max(this.#bytesPerTurn, this.#dueBytes));
+    return this.#copy(Math.max(this.#bytesPerTurn, this.#dueBytes));
   }
 
   /** Writes a slice of the snapshot in progress once enough records are new. For turns without background tasks. */
   keepPace(): void {
     if (this.#dueBytes < this.#bytesPerTurn) return;
     this.#trackState();
-    this.#step(this.#dueBytes);
-  }
-
-  get #isBusy(): boolean {
-    return this.#pending !== undefined || this.#obsolete !== undefined;
+    this.#copy(this.#dueBytes);
   }
 
   /** The bytes to copy for the records that were added since the last slice. */
   get #dueBytes(): number {
-    if (!this.#isBusy) return 0;
+    if (this.#pending === undefined) return 0;
     const records = this.#open.state.applier.mvcc.addedRecords - this.#sliceRecords;
     return Math.min(records * this.#bytesPerRecord, BYTES_PER_TURN_MAX);
   }
@@ -131,11 +123,9 @@ export class IndexSnapshotWriter {
     if (!this.#open.disk.durable) return;
     this.#trackState();
     this.abandon();
-    if (this.#obsolete !== undefined) this.#removeOthers();
     if (!this.#isWorthwhile(IDLE_SHARE_MIN)) return;
     this.#begin();
     this.#copy(Number.POSITIVE_INFINITY);
-    this.#removeOthers();
   }
 
   /**
@@ -207,23 +197,8 @@ export class IndexSnapshotWriter {
     if (this.#pending === undefined) indexSnapshot.close();
   }
 
-  /** Copies up to `bytesMax`, or removes a part of the previous snapshot. Returns whether there is more to do. */
-  #step(bytesMax: number): boolean {
-    this.#sliceRecords = this.#open.state.applier.mvcc.addedRecords;
-    if (this.#copy(bytesMax)) return true;
-    if (this.#obsolete === undefined) return false;
-    try {
-      this.#obsolete = truncateIndexSnapshot(this.#open.disk.files, this.#directory, this.#obsolete);
-      if (this.#obsolete !== undefined) return true;
-    } catch (error) {
-      this.#logDiskError(error);
-    }
-    this.#removeOthers();
-    return false;
-  }
-
   #removeOthers(): void {
-    this.#obsolete = undefined;
+    this.#keepsPrevious = false;
     removeOtherIndexSnapshots(this.#open.disk.files, this.#directory, this.#current);
   }
 
@@ -231,6 +206,7 @@ export class IndexSnapshotWriter {
   #copy(bytesMax: number): boolean {
     if (this.#pending === undefined) return false;
     const { indexSnapshot, file } = this.#pending;
+    this.#sliceRecords = this.#open.state.applier.mvcc.addedRecords;
     try {
       // Other files grow on the same disk, so its space is checked for every slice.
       if (!this.#open.disk.space.hasAmpleSpace(this.#directory, 0)) return this.abandon();
@@ -255,16 +231,13 @@ export class IndexSnapshotWriter {
   /** Commits the reference to the new snapshot, which makes the previous one obsolete. */
   #commitReference(indexSnapshot: IndexSnapshotRef): void {
     const { store } = this.#open.state;
-    const previous = this.#current;
     store.setIndexSnapshot(indexSnapshot);
-    const isCommitted = store.tryCommit();
-    if (isCommitted) this.#records.committed = this.#records.begun;
+    if (store.tryCommit()) this.#records.committed = this.#records.begun;
     // Not the previous one, which an uncommitted rollback may have invalidated.
     else store.setIndexSnapshot(undefined);
     this.#current = store.indexSnapshot;
-    // The checksum is the name of the file.
-    if (isCommitted && previous?.checksum !== this.#current?.checksum) this.#obsolete = previous;
-    if (this.#obsolete === undefined) this.#removeOthers();
+    this.#keepsPrevious = true;
+    store.commitSync.whenDurable(() => this.#removeOthers());
   }
 
   /** Aborts the snapshot in progress, if any. Called when the index is rolled back or the member stops. */

@@ -209,10 +209,10 @@ export class Maintenance {
   }
 
   #respondStatus(call: OpenCall): void {
-    const { boot, identity, limits, raft, state, syncTimer } = this.#context.open;
+    const { boot, identity, limits, raft, state } = this.#context.open;
     const { quotaBackendBytes } = boot.settings;
-    // A commit makes the sizes exact. On a slow disk, a monitor that polls must not make the writes wait for one.
-    if (!syncTimer.isSlow) state.store.commitIfDue(this.#nowMs, limits);
+    // A commit makes the sizes exact.
+    state.store.commitIfDue(this.#nowMs, limits);
     const { sizeBytes, inUseBytes } = state.store.reportSizes();
     const revision = BigInt(state.applier.currentRevision);
     const response = encode('etcdserverpb.StatusResponse', {

@@ -115,7 +115,7 @@ export class UnaryCalls {
     this.#compactions = this.#compactions.filter(({ call }) => !call.closed);
     const done = this.#compactions.filter(({ revision }) => state.applier.compacted(revision));
     if (done.length === 0) return more;
-    // Respond to a physical compaction only once it is on disk (etcd: after a backend commit).
+    // Respond to a physical compaction after a commit, as etcd does. A crash before its sync repeats the removals.
     if (!state.store.tryCommit()) return false;
     for (const { call } of done) call.reply(state.applier.compactionReply(raft.term));
     return more;

@@ -7,13 +7,14 @@
  *                              state generation; bootstrapped u8; hard state; conf states: count u32, (index, state)*
  *
  * Entries in (compacted index, last index] are the log. Entries at or below the compacted index are garbage, which
- * later commits remove in batches. Every commit is one synced transaction, so '!' always describes exactly the
+ * later commits remove in batches. Every commit is one transaction, so '!' always describes exactly the
  * entries stored with it.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import { crc32c } from '../../base/crc32c.js';
 import { type ConfState, ENTRY_OVERHEAD_BYTES, type Entry, type HardState, type Proposal } from '../raft/types.js';
+import type { CommitSync } from '../store/commit-sync.js';
 import { type Disk, dataFileIn, type Environment, type EnvironmentOptions, type Writer } from '../store/disk.js';
 import { getKeyUint64, setKeyUint64, setUint64 } from '../store/numbers.js';
 import { decodeStamp, encodeStamp, STAMP_BYTES, type Stamp } from '../store/stamp.js';
@@ -90,6 +91,11 @@ export class LogEnvironment {
     return new LogEnvironment(disk.open(options));
   }
 
+  /** Makes the commits durable. */
+  get commitSync(): CommitSync {
+    return this.#environment.commitSync;
+  }
+
   /** Undefined if the environment is new. Throws StorageError `corrupt`. */
   readMeta(): LogMeta | undefined {
     const value = this.#environment.get(META_KEY);
@@ -127,7 +133,7 @@ export class LogEnvironment {
   }
 
   /**
-   * Runs one synced transaction. Throws StorageError `mapFull` or `noSpace`, after which nothing is written, or a fatal
+   * Runs one transaction. Throws StorageError `mapFull` or `noSpace`, after which nothing is written, or a fatal
    * error.
    */
   commit(meta: LogMeta, { remove, append }: LogChanges): void {

@@ -7,9 +7,9 @@
  *   state-<n>/     LMDB environment of the state   (owned by the state store; the log records the current n)
  *
  * The member has promised nothing before the open returns, so a crash only has to leave a directory that the next open
- * can complete. Each file and directory is synced once, and only two syncs must be full ones, which are slow on macOS:
+ * can complete. Each file and directory is synced once, and only two steps need full syncs, which are slow on macOS:
  *
- *   - The commit of step 2 syncs its pages before it writes its meta page, which completes the batched syncs of step 1.
+ *   - Step 2 syncs its file before the commit counts (store/commit-sync.ts), which completes the batched syncs of step 1.
  *     Without a commit the next open starts over and reads none of the files. With one, they are all durable.
  *   - The sync after step 3 makes the stamp durable, because the host then treats a missing stamp as lost data.
  */
@@ -58,6 +58,8 @@ export interface RaftLogOptions {
   readonly moveEntriesMax?: number;
   /** The size to which the map of the log's environment may grow. Default 64 GiB. */
   readonly mapSizeBytes?: number;
+  /** If true, the log may only be read, and the release that wrote it can still open it afterward. */
+  readonly isReadOnly?: boolean;
   /** Called for every record written to a WAL file. */
   readonly wrote?: WalObserver;
 }
@@ -97,7 +99,10 @@ export function openLog(options: RaftLogOptions): OpenedLog {
     const walOptions = { files, space: disk.space, directory, stamp, fileBytesMax, wrote: options.wrote };
     if (stampCopy !== undefined && found === undefined) throw lostLogError(directory);
     const meta = found ?? initialMeta(options);
-    const commitFirst = () => environment.commit(meta, { remove: [], append: options.initial?.entries ?? [] });
+    const commitFirst = (): void => {
+      environment.commit(meta, { remove: [], append: options.initial?.entries ?? [] });
+      environment.commitSync.sync();
+    };
     const createdWal = stampCopy === undefined ? completeCreation(found, walOptions, commitFirst) : undefined;
     removeOtherStateDirectories(files, directory, meta.stateGeneration);
     const recovered = recoverWriteAheadLog(walOptions, meta.flushedSequence);

@@ -2,8 +2,8 @@
  * The Raft log and hard state of one member: a write-ahead log (WAL) in front of LMDB, the newest entries in memory.
  *
  *   append ──> WAL file ──────────> memory ──later, in batches──> LMDB
- *              one record, one sync                              one synced transaction each
- *                     └──── reused only after LMDB holds its records ────┘
+ *              one record, one sync                              synced in the background
+ *                     └─ reused only after LMDB durably holds its records ─┘
  *
  * Durability on return:
  *   - append(): its entries and the commit index, atomically, in one record. Without entries and with mustSync false
@@ -111,6 +111,7 @@ export class RaftLog implements LogStorage {
   readonly isNew: boolean;
   readonly #directory: string;
   readonly #isDurable: boolean;
+  readonly #isReadOnly: boolean;
   readonly #uncertainTerm: UncertainTermFile;
   readonly #environment: LogEnvironment;
   readonly #wal: WriteAheadLog;
@@ -143,6 +144,8 @@ export class RaftLog implements LogStorage {
   #areMovesBlocked = false;
   /** The bytes written to the WAL since the disk became full, or since the last move. */
   #bytesWhileFull = 0;
+  /** LMDB durably has the WAL records before this sequence. */
+  #durableSequence: number;
   #activitySequence = 0;
   #activityMs = 0;
   #state: 'open' | 'failed' | 'closed' = 'open';
@@ -168,6 +171,7 @@ export class RaftLog implements LogStorage {
     this.uncertainFile = recovered.uncertainFile;
     this.#directory = options.directory;
     this.#isDurable = options.disk.durable;
+    this.#isReadOnly = options.isReadOnly === true;
     this.#environment = environment;
     this.#wal = wal;
     this.#moveEntriesMax = options.moveEntriesMax ?? MOVE_ENTRIES_MAX_DEFAULT;
@@ -176,6 +180,7 @@ export class RaftLog implements LogStorage {
     this.#confStates = meta.confStates;
     this.#stateGeneration = meta.stateGeneration;
     this.#bootstrapped = meta.bootstrapped;
+    this.#durableSequence = meta.flushedSequence;
     this.#presentEnd = meta.lastIndex + 1;
     this.#presentFirst = environment.presentIndexes(0, Number.MAX_SAFE_INTEGER, 1)[0] ?? this.#presentEnd;
     const compaction = latestCompaction(meta, recovered.records);
@@ -194,7 +199,8 @@ export class RaftLog implements LogStorage {
     // This must precede start(), after which no open examines the unreadable record again.
     if (recovered.uncertainFile !== undefined) this.#uncertainTerm.write(term);
     else if (this.uncertainTerm > 0 && (this.term(commit) ?? 0) > this.uncertainTerm) this.#uncertainTerm.remove();
-    while (wal.waitsForMove) this.#moveBatch();
+    if (this.#isReadOnly) return;
+    this.#freeOtherFile();
     wal.start(createdWal);
   }
 
@@ -306,7 +312,7 @@ export class RaftLog implements LogStorage {
       this.#hardState = hardState;
       this.#confStates = [{ index: 0, confState }];
       this.#bootstrapped = true;
-      this.#move(entries.length, Number.MAX_SAFE_INTEGER);
+      this.#moveDurably(entries.length);
     });
   }
 
@@ -354,6 +360,11 @@ export class RaftLog implements LogStorage {
     this.#deferredBytes = bytes;
     if (hardState !== undefined) this.#setHardState(hardState);
     return true;
+  }
+
+  /** Whether the last entries are only in memory. */
+  get hasDeferred(): boolean {
+    return this.#deferred.length > 0;
   }
 
   /** Makes the deferred entries durable, if there are any. A StorageError is fatal. */
@@ -429,7 +440,7 @@ export class RaftLog implements LogStorage {
       this.#stateGeneration = stateGeneration;
       this.#hardState = hardStateAfterSnapshot(hardState ?? this.#hardState, metadata);
       this.#bootstrapped = true;
-      this.#move(0, 0);
+      this.#moveDurably(0);
     });
   }
 
@@ -442,7 +453,7 @@ export class RaftLog implements LogStorage {
     assert(stateGeneration !== this.#stateGeneration, 'the state moves to another directory', { stateGeneration });
     this.#failOnError(() => {
       this.#stateGeneration = stateGeneration;
-      this.#move(0, 0);
+      this.#moveDurably(0);
     });
   }
 
@@ -480,20 +491,26 @@ export class RaftLog implements LogStorage {
   // Maintenance.
 
   /**
-   * Performs one bounded step of maintenance that is due, and returns whether there was any. `nowMs` is on any
-   * monotonic clock. Throws like append().
+   * Performs one bounded step of maintenance that is due, and continues the sync of earlier moves. Returns whether there
+   * was such a step. `nowMs` is on any monotonic clock. Throws like append().
    *
    *   - If one WAL file is full and the other half full, moves records to free the first. (Under load, most of its
    *     entries are usually compacted by then and need not be moved.)
    *   - If the log was idle for a second, moves the entries that are only in memory.
    *   - If there is much garbage in LMDB, removes some.
    *   - If the log was idle for half a minute, moves everything and shrinks the WAL files.
-   *   - If the current file is filling up and the other one is short, extends that one.
+   *   - If the current file is filling up and the other one is short, extends that one by `stepScale` steps.
    *
-   * Work that does not fit on the disk is postponed. While free space is ample, `stepScale` multiplies the step's size.
+   * Work that does not fit on the disk is postponed.
    */
   flushIfDue(nowMs: number, stepScale = 1): boolean {
     this.#checkUsable();
+    const hasWorked = this.#maintain(nowMs, stepScale);
+    this.#failOnError(() => this.#environment.commitSync.advance());
+    return hasWorked;
+  }
+
+  #maintain(nowMs: number, stepScale: number): boolean {
     this.#isSwitchReserved = false;
     if (nowMs - this.#spaceCheckedMs >= SPACE_CHECK_INTERVAL_MS) {
       if (this.#admissibleBytes > 0) this.#bytesWhileFull = 0;
@@ -507,22 +524,21 @@ export class RaftLog implements LogStorage {
       this.#activityMs = nowMs;
     }
     const garbage = this.#garbage;
-    const scale = this.#mayGrow ? stepScale : 1;
     const isLongIdle = nowMs - this.#activityMs >= SHRINK_AFTER_MS && this.#deferred.length === 0;
     if (this.#wal.waitsForMove && !isLongIdle) {
       // Under load the other file is rarely free. If it stayed short, every entry would be moved before its compaction.
-      if (!this.#isMoveDue) return this.#mayGrow && this.#failOnError(() => this.#wal.growIfDue(scale));
+      if (!this.#isMoveDue) return this.#mayGrow && this.#failOnError(() => this.#wal.growIfDue(stepScale));
       const flushesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
-      return this.#tryMove(() => (flushesSome ? this.#move(0, 0, scale) : this.#moveBatch(scale)));
+      return this.#tryMove(() => (flushesSome ? this.#move(0, 0) : this.#moveBatch()));
     }
     const idle = nowMs - this.#activityMs >= IDLE_MS;
     if (idle && (this.#tail.waiting.length > 0 || this.#hardStateDirty || garbage > 0)) {
-      return this.#tryMove(() => this.#moveBatch(scale));
+      return this.#tryMove(() => this.#moveBatch());
     }
-    if (garbage >= REMOVE_ENTRIES_MAX * scale) return this.#tryMove(() => this.#move(0, 0, scale));
+    if (garbage >= REMOVE_ENTRIES_MAX) return this.#tryMove(() => this.#move(0, 0));
     // When disk space is low, the next writes depend on the files' current capacity.
     if (!this.#mayGrow) return false;
-    return this.#failOnError(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue(scale)));
+    return this.#failOnError(() => (isLongIdle ? this.#shrinkWal() : this.#wal.growIfDue(stepScale)));
   }
 
   /**
@@ -540,7 +556,7 @@ export class RaftLog implements LogStorage {
     while (this.#tail.waiting.length > 0 || this.#hardStateDirty) {
       if (!this.#tryMove(() => this.#moveBatch())) break;
     }
-    this.#failOnError(() => this.#wal.shrink());
+    this.#failOnError(() => this.#shrinkWal());
   }
 
   /** Flushes and closes the log. After a failure it is only closed. */
@@ -593,7 +609,7 @@ export class RaftLog implements LogStorage {
     this.#tail.acceptUnrecorded(entries);
     if (hardState !== undefined) this.#hardState = hardState;
     this.#bootstrapped = true;
-    this.#move(entries.length, Number.MAX_SAFE_INTEGER);
+    this.#moveDurably(entries.length);
   }
 
   /**
@@ -620,7 +636,18 @@ export class RaftLog implements LogStorage {
   }
 
   #makeSpace(payloadBytes: number): void {
-    while (this.#wal.mustMoveFirst(payloadBytes)) this.#moveBatch();
+    if (!this.#wal.hasSpaceFor(payloadBytes)) this.#freeOtherFile();
+  }
+
+  /** Lets the WAL reuse its other file. Blocks only if the moves or their sync have fallen behind. */
+  #freeOtherFile(): void {
+    while (this.#wal.waitsForMove) this.#moveBatch();
+    if (this.#wal.otherLastSequence >= this.#durableSequence) this.#environment.commitSync.sync();
+  }
+
+  #shrinkWal(): boolean {
+    this.#environment.commitSync.sync();
+    return this.#wal.shrink();
   }
 
   #beginRecord(): Scratch {
@@ -671,21 +698,23 @@ export class RaftLog implements LogStorage {
     return this.#tail.meanBytes >= LARGE_ENTRY_BYTES_MIN;
   }
 
-  #moveBatch(scale = 1): void {
-    this.#move(this.#moveEntriesMax, MOVE_BYTES_MAX, scale);
+  #moveBatch(): void {
+    this.#move(this.#moveEntriesMax, MOVE_BYTES_MAX);
   }
 
-  /**
-   * One synced transaction: moves entries to LMDB, removes replaced entries and garbage, and updates everything else.
-   * `scale` multiplies all of its limits.
-   */
-  #move(entriesMax: number, bytesMax: number, scale = 1): void {
+  /** Stores a change that is in no WAL record. Later records build on it, so it must be durable first. */
+  #moveDurably(entries: number): void {
+    this.#move(entries, Number.MAX_SAFE_INTEGER);
+    this.#environment.commitSync.sync();
+  }
+
+  /** One transaction: moves entries to LMDB, removes replaced entries and garbage, and updates everything else. */
+  #move(entriesMax: number, bytesMax: number): void {
     // The hard state that is stored with the move may mark the deferred entries as committed.
     this.writeDeferred();
     const environment = this.#environment;
-    const { entries, lastIndex } = this.#tail.nextBatch(entriesMax * scale, bytesMax * scale);
-    const removalsMax = REMOVE_ENTRIES_MAX * scale;
-    const garbage = environment.presentIndexes(this.#presentFirst, this.firstIndex(), removalsMax);
+    const { entries, lastIndex } = this.#tail.nextBatch(entriesMax, bytesMax);
+    const garbage = environment.presentIndexes(this.#presentFirst, this.firstIndex(), REMOVE_ENTRIES_MAX);
     const replaced = environment.presentIndexes(
       Math.max(this.#tail.movedIndex + 1, this.firstIndex()),
       this.#presentEnd,
@@ -701,8 +730,11 @@ export class RaftLog implements LogStorage {
     this.#tail.setMoved(lastIndex, flushed);
     this.#tail.shrink(this.#hardState.commit);
     this.#wal.setFlushed(flushedSequence);
+    environment.commitSync.whenDurable(() => {
+      this.#durableSequence = flushedSequence;
+    });
     this.#presentEnd = entries.length > 0 ? lastIndex + 1 : Math.min(this.#presentEnd, lastIndex + 1);
-    const allGarbageGone = garbage.length < removalsMax;
+    const allGarbageGone = garbage.length < REMOVE_ENTRIES_MAX;
     this.#presentFirst = allGarbageGone ? this.firstIndex() : garbage[garbage.length - 1]! + 1;
     this.#hardStateDirty = false;
     this.#compactionDirty = false;
@@ -771,6 +803,7 @@ export class RaftLog implements LogStorage {
 
   /** Runs a write. Any error in it is fatal. */
   #failOnError<T>(write: () => T): T {
+    assert(!this.#isReadOnly, 'write to a read-only log');
     try {
       return write();
     } catch (error) {

@@ -39,6 +39,7 @@
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
+import type { BackgroundSync } from '../../runtime/background-sync.js';
 import { attempt, isNoSpaceError } from '../../runtime/file-errors.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
 import type { Disk } from '../store/disk.js';
@@ -166,6 +167,7 @@ export class WalFile {
   readonly #markView = viewOf(this.#mark);
   readonly #markContent = this.#mark.subarray(4);
   #capacityBytes: number;
+  #hasSyncedZeros: BackgroundSync = () => true;
   #generation = 0;
   #seed = 0;
   #previousCrc = 0;
@@ -197,15 +199,25 @@ export class WalFile {
     return this.#capacityBytes;
   }
 
-  /** Extends the file with zeros. Durable on return. Returns false if the disk is full. */
+  /**
+   * Extends the file with zeros, and syncs them in the background, so that the next reset need not. Returns false if the
+   * disk is full, or if the previous zeros are still being synced.
+   */
   grow(bytes: number): boolean {
+    if (!this.#hasSyncedZeros()) return false;
     if (!this.#space.tryWrite(() => fillWithZeros(this.#files, this.#handle, this.#capacityBytes, bytes))) {
       // Under a quota of btrfs this needs space too. The zeros may stay, as they do after a kill.
       attempt(() => this.#files.truncate(this.#handle, this.#capacityBytes));
       return false;
     }
-    this.#files.datasync(this.#handle);
     this.#capacityBytes += bytes;
+    // On the same handle, this sync could take the error of a record that is written meanwhile.
+    const handle = this.#files.open(this.path, false);
+    try {
+      this.#hasSyncedZeros = this.#files.beginDatasync(handle, 'batched');
+    } finally {
+      this.#files.close(handle);
+    }
     return true;
   }
 

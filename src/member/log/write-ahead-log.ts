@@ -1,7 +1,7 @@
 /**
  * Two WAL files that are used alternately and form one sequence of records.
  *
- *     file 0: [ 17 18 19 20 21 ]  full     -> becomes free once LMDB durably has everything before sequence 22
+ *     file 0: [ 17 18 19 20 21 ]  full     -> is reused once LMDB durably has everything before sequence 22
  *     file 1: [ 22 23 24 .     ]  current
  *
  * When the current file is full, appends continue in the other one if that is free. Otherwise the caller first moves
@@ -194,7 +194,12 @@ export class WriteAheadLog {
    * Whether the other file waits for LMDB. The caller should then move records before the current file is full, too.
    */
   get waitsForMove(): boolean {
-    return this.#lastSequences[1 - this.#current]! >= this.#flushed;
+    return this.otherLastSequence >= this.#flushed;
+  }
+
+  /** The highest sequence that the next use of a file overwrites. */
+  get otherLastSequence(): number {
+    return this.#lastSequences[1 - this.#current]!;
   }
 
   /** The used share of the current file, from 0 to 1. */
@@ -224,11 +229,6 @@ export class WriteAheadLog {
   /** Whether a payload of this size fits in the current file. */
   hasSpaceFor(payloadBytes: number): boolean {
     return walRecordBytes(payloadBytes) <= this.#wals[this.#current]!.freeBytes;
-  }
-
-  /** Whether the other file's records must be moved to LMDB before a payload of this size can be written. */
-  mustMoveFirst(payloadBytes: number): boolean {
-    return this.waitsForMove && !this.hasSpaceFor(payloadBytes);
   }
 
   /**
@@ -262,7 +262,7 @@ export class WriteAheadLog {
     this.#wals[this.#current]!.markComplete(this.#nextSequence - 1);
   }
 
-  /** Records that LMDB durably has everything before `sequence`. */
+  /** Records that LMDB has everything before `sequence`. That must be durable before a file is reused or truncated. */
   setFlushed(sequence: number): void {
     assert(sequence >= this.#flushed && sequence <= this.#nextSequence, 'flushed sequence out of order', {
       sequence,

@@ -38,7 +38,10 @@ export class FileCheck {
    */
   commitAfterLoss(): void {
     const lost = this.#listLost();
-    if (lost.length > 0 && !lost.includes(this.#stateFile)) this.#open.state.store.tryCommit();
+    if (lost.length === 0 || lost.includes(this.#stateFile)) return;
+    const { store } = this.#open.state;
+    store.tryCommit();
+    store.commitSync.sync();
   }
 
   get #stateFile(): string {

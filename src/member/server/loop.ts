@@ -2,7 +2,8 @@
  * A member's event loop. Only this file sleeps or reads the time, except that metrics.ts measures durations.
  *
  * Between turns the thread blocks on its doorbell, at most until the next tick. That costs much less than a sleep in
- * Node's event loop, which is needed only while the thread has other work: a control call, or the members that share it.
+ * Node's event loop, which is needed only while the thread has other work: a control call, the members that share it,
+ * or the end of a sync in the background.
  *
  * The member receives the time as an argument of its turn. The time is always monotonic, never the wall clock. ticker.ts
  * decides which turns are ticks.
@@ -10,6 +11,7 @@
  * The thread does not spin before it sleeps: on two cores, that would take the CPU from the thread that it waits for.
  */
 import { setImmediate as nextRound } from 'node:timers/promises';
+import { hasBackgroundSyncs } from '../../runtime/background-sync.js';
 import type { MemberBoot } from '../../transport/control.js';
 import type { Doorbell } from '../../transport/doorbell.js';
 import { StoreGate } from '../../transport/store-gate.js';
@@ -106,6 +108,7 @@ export class Loop {
           await nextRound();
         }
         if (sleepMs > 0) doorbell.block(sleepMs);
+        if (hasBackgroundSyncs()) await nextRound();
       }
       while (this.#paused !== undefined) await this.#paused;
     }

@@ -379,6 +379,7 @@ export class Member implements LoopMember, PeerHandler {
     host.flush();
     this.#open.state.store.tryCommit();
     indexSnapshots.close();
+    this.#open.state.store.commitSync.sync();
     this.#open.log.flush();
   }
 
@@ -395,7 +396,7 @@ export class Member implements LoopMember, PeerHandler {
   async abandon(): Promise<void> {
     this.#services.streams.abortSnapshots();
     this.#background.cancelCopies();
-    await this.#open.state.store.close();
+    await this.#open.state.store.abandon();
     await this.#open.log.abandon();
   }
 }

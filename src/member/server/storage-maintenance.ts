@@ -1,11 +1,8 @@
 /**
  * Commits the state, moves WAL records to LMDB, compacts the log, and reports when the disk is full.
  *
- * A commit takes two fsyncs whatever its size, so a small buffer is committed late. The log has its entries, and a start
- * has few of them to replay.
- *
- * On a slow disk a commit delays the writes in flight, so a buffer of any size is committed late. Under load, all members
- * commit at the same log index: a write that met their commits one after another would wait for each.
+ * A commit is synced in the background, with two fsyncs whatever its size, so a small buffer is committed late. The log has
+ * its entries, and a start has few of them to replay.
  */
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
@@ -15,8 +12,10 @@ import { LargeCommit } from './large-commit.js';
 /** A smaller buffer waits for the longer interval, unless a compaction, the quota or a Status request needs it. */
 const LATE_COMMIT_BYTES_MAX = 256 << 10;
 const LATE_COMMIT_INTERVAL_MS = 5_000;
-/** Below the store's own limit on records, which each member would reach at another index. */
-const ALIGNED_COMMIT_ENTRIES = 5_000;
+/** On a slow disk a sync waits for that interval too, or for this many entries, because the WAL's may queue behind it. */
+const LATE_SYNC_ENTRIES_MAX = 5_000;
+/** LMDB reuses no page until a sync has ended, so the file grows meanwhile. With less quota left, the turn waits for it. */
+const UNSYNCED_GROWTH_BYTES = 64 << 20;
 /** Allows for pages that are partly filled. */
 const FILE_BYTES_PER_PENDING_BYTE_MAX = 4;
 
@@ -24,27 +23,26 @@ export class StorageMaintenance {
   readonly largeCommit: LargeCommit;
   readonly #open: OpenMember;
   readonly #host: HostLink;
-  readonly #lateLimits: CommitLimits;
-  readonly #alignedEntries: number;
+  readonly #lateLimits: CommitLimits & { readonly commitIntervalMs: number };
   /** Whether the last log line about disk space said that writes are rejected. */
   #isOutOfSpace = false;
   /** Whether the last run has done a slice of the log's work, of which there may be more. */
   #hasFlushed = false;
+  /** When the state was last durable, or being synced. */
+  #syncedMs = 0;
 
   constructor(open: OpenMember, host: HostLink) {
     this.#open = open;
     this.#host = host;
     this.largeCommit = new LargeCommit(open.boot.position);
     const { limits } = open;
-    this.#alignedEntries = limits.alignedCommitEntries ?? ALIGNED_COMMIT_ENTRIES;
     this.#lateLimits = { ...limits, commitIntervalMs: limits.lateCommitIntervalMs ?? LATE_COMMIT_INTERVAL_MS };
   }
 
   /** Whether `run` should be called again at the next heartbeat. */
   get hasWork(): boolean {
     const { store } = this.#open.state;
-    const isDirty = store.durableAppliedIndex < store.appliedIndex || store.pendingOperations > 0;
-    return (isDirty && !this.#commitsLate()) || this.#hasFlushed || this.#isOutOfSpace;
+    return (store.isDirty && !this.#commitsLate()) || this.#hasFlushed || this.#isOutOfSpace;
   }
 
   /** Does the work that is due. The log is not compacted while the receiver of a snapshot needs it. */
@@ -53,10 +51,8 @@ export class StorageMaintenance {
     const { store } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
     this.largeCommit.update(store.pendingOperations);
-    if (!this.largeCommit.isWaiting) {
-      if (syncTimer.isSlow && this.#isAlignedCommitDue()) store.tryCommit();
-      store.commitIfDue(nowMs, this.#commitsLate() ? this.#lateLimits : limits);
-    }
+    if (!this.largeCommit.isWaiting) store.commitIfDue(nowMs, this.#commitsLate() ? this.#lateLimits : limits);
+    this.#syncState(nowMs);
     if (!isLogNeeded) this.#compactLargeEntries();
     this.#hasFlushed = log.flushIfDue(nowMs, syncTimer.stepScale);
     this.#reportSpace(store.noSpaceReason);
@@ -64,26 +60,29 @@ export class StorageMaintenance {
     if (compactIndex - log.firstIndex() >= snapshotCount && !isLogNeeded) log.compact(compactIndex);
   }
 
-  #isAlignedCommitDue(): boolean {
-    const { appliedIndex, durableAppliedIndex, waitsForSpace } = this.#open.state.store;
-    return !waitsForSpace && appliedIndex - (appliedIndex % this.#alignedEntries) > durableAppliedIndex;
+  #syncState(nowMs: number): void {
+    const { state, boot, syncTimer } = this.#open;
+    const { commitSync, appliedIndex, durableAppliedIndex } = state.store;
+    if (!commitSync.isDurable && !state.applier.quotaAllows(UNSYNCED_GROWTH_BYTES)) commitSync.sync();
+    const mayWait =
+      syncTimer.isSlow &&
+      nowMs - this.#syncedMs < this.#lateLimits.commitIntervalMs &&
+      appliedIndex - durableAppliedIndex < Math.min(LATE_SYNC_ENTRIES_MAX, boot.settings.snapshotCount);
+    if (commitSync.isSyncing || !mayWait) commitSync.advance();
+    if (commitSync.isSyncing || commitSync.isDurable) this.#syncedMs = nowMs;
   }
 
-  /** Whether the buffer is small or the disk is slow, and neither a compaction nor the quota depends on the commit. */
+  /** Whether a commit would save little or force a WAL write, and neither a compaction nor the quota depends on it. */
   #commitsLate(): boolean {
-    const { log, state, boot, limits, syncTimer } = this.#open;
+    const { log, state, boot, limits } = this.#open;
     const { store, applier } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
     const { pendingBytes } = store;
-    // The next aligned commit is soon enough for the log's compaction, unless the user has asked for a short log.
-    const mayLogWait =
-      store.appliedIndex - snapshotCatchUpEntries - log.firstIndex() < snapshotCount ||
-      (syncTimer.isSlow && this.#alignedEntries <= snapshotCount);
+    const mayLogWait = store.appliedIndex - snapshotCatchUpEntries - log.firstIndex() < snapshotCount;
     return (
-      (syncTimer.isSlow || pendingBytes < (limits.lateCommitBytesMax ?? LATE_COMMIT_BYTES_MAX)) &&
+      (log.hasDeferred || (pendingBytes < (limits.lateCommitBytesMax ?? LATE_COMMIT_BYTES_MAX) && mayLogWait)) &&
       !store.hasPendingDeletions &&
       !store.waitsForSpace &&
-      mayLogWait &&
       applier.quotaAllows(pendingBytes * FILE_BYTES_PER_PENDING_BYTE_MAX)
     );
   }
@@ -97,6 +96,8 @@ export class StorageMaintenance {
     const { largeEntriesIndex } = log;
     if (largeEntriesIndex === undefined) return;
     const matches = raft.isLeader ? raft.status.progress.map(({ match }) => match) : [];
+    // Otherwise the turn would wait for the log's sync, after it has written these entries a third time.
+    if (state.store.durableAppliedIndex < largeEntriesIndex) state.store.commitSync.sync();
     const index = Math.min(largeEntriesIndex, state.store.durableAppliedIndex, ...matches);
     if (index >= log.firstIndex()) log.compact(index);
   }

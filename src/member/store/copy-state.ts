@@ -7,7 +7,7 @@ import { encodeStamp, type Stamp } from './stamp.js';
 import { STAMP_KEY } from './tables.js';
 
 interface CopyStateOptions {
-  /** The state's directory. Nothing may be written to it meanwhile. */
+  /** The state's directory. Its last commit must be durable, and nothing may be written to it meanwhile. */
   readonly from: string;
   /** The directory to create. */
   readonly to: string;
@@ -29,6 +29,7 @@ export function copyState({ from, to, stamp, mapSizeBytes, disk }: CopyStateOpti
   const environment = disk.open({ what: 'state', directory: to, mapSizeBytes });
   try {
     environment.commit(0, writer => writer.put(STAMP_KEY, encodeStamp(stamp)));
+    environment.commitSync.sync();
   } finally {
     void environment.close();
   }

@@ -165,6 +165,7 @@ export class Defragmenter {
     if (copied !== expected) {
       throw this.#store.damaged(`a copy has ${copied} entries where the state has ${expected}`);
     }
+    this.#environment.commitSync.sync();
     this.#files.syncDirectory(this.directory);
     this.#files.syncDirectory(this.#options.directory);
     this.#state = 'finished';
@@ -177,8 +178,7 @@ export class Defragmenter {
     if (this.#state === 'abandoned') return;
     this.#state = 'abandoned';
     this.#store.setCommitListener(undefined);
-    void this.#environment.close();
-    this.#files.remove(this.directory);
+    this.#environment.discard();
   }
 
   #commit(changes: readonly Tuple[], bytes: number): void {
@@ -190,5 +190,7 @@ export class Defragmenter {
         else writer.put(key, value);
       }
     });
+    // The sync at the end then has little left to write.
+    this.#environment.commitSync.advance();
   }
 }

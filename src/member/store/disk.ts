@@ -4,13 +4,12 @@
  *   lmdb-disk.ts     the real one: the file system and LMDB
  *   src/simulator/   one in memory that knows what is synced, and that can lose power and fail by seed
  *
- * A member uses only the disk that it is given. All calls are synchronous: a turn has nothing else to do while its disk
- * works, and what arrives meanwhile is the next batch.
+ * A member uses only the disk that it is given. All calls are synchronous: a turn waits for the sync of its WAL, and
+ * what arrives meanwhile is the next batch. Other syncs run in the background, and later turns poll them.
  */
 import { join } from 'node:path';
-import type { DiskFaultCells } from '../../transport/disk-faults.js';
+import type { CommitSync, EnvironmentDisk } from './commit-sync.js';
 import type { Files } from './files.js';
-import type { SpacePolicy } from './space-policy.js';
 
 /** Returns the path of the data file of the environment in `directory`. */
 export function dataFileIn(directory: string): string {
@@ -26,11 +25,7 @@ export interface RequiredFile {
   readonly bytesMin?: number;
 }
 
-export interface Disk {
-  /** If false, nothing is synced. For data that may be lost with the machine. */
-  readonly durable: boolean;
-  readonly files: Files;
-  readonly space: SpacePolicy;
+export interface Disk extends EnvironmentDisk {
   /**
    * Throws StorageError: `corrupt` if the environment is damaged, `inconsistent` if it must exist and does not,
    * `noSpace` if a new one does not fit, and `io` if it cannot be opened for another reason.
@@ -54,8 +49,8 @@ export interface EnvironmentOptions {
   readonly pageBytes?: number | undefined;
   /** Whether the open environment may still change files by their path (owned-disk.ts). By default it may. */
   readonly ownsPath?: (() => boolean) | undefined;
-  /** The injected faults that delay or fail its commits (faulty-disk.ts). */
-  readonly faults?: DiskFaultCells | undefined;
+  /** The calls that sync the environment, if a disk that wraps this one has replaced them (faulty-disk.ts). */
+  readonly files?: Files | undefined;
 }
 
 /** Returns false to stop the scan. The visitor may keep the key; the value is only valid during the call. */
@@ -76,13 +71,15 @@ export interface View {
   done(): void;
 }
 
-/** A sorted map on disk. After a commit has failed with `io`, it cannot be used any more. */
+/** A sorted map on disk. After a commit or a sync has failed with `io`, it cannot be used any more. */
 export interface Environment {
   /** The directory of its files. */
   readonly directory: string;
   /** The number of open views. */
   readonly heldViews: number;
   readonly failed: boolean;
+  /** Makes the commits durable. Its owner must call it, because the next open discards the others. */
+  readonly commitSync: CommitSync;
   /** The value, or undefined. It is a view that the next call on any environment of this thread may overwrite. */
   get(key: Uint8Array): Uint8Array | undefined;
   /** A copy of the value that stays valid. */
@@ -94,7 +91,7 @@ export interface Environment {
   /** The greatest key with start <= key < end, or undefined. */
   lastKey(start: Uint8Array, end: Uint8Array): Uint8Array | undefined;
   /**
-   * Runs one transaction, which is on disk on return. `bytesEstimate` is the size of what `changes` will put, keys
+   * Runs one transaction, which is visible on return. `bytesEstimate` is the size of what `changes` will put, keys
    * included, and `removals` the number of entries that it removes. Throws StorageError `mapFull` or `noSpace`, after
    * which nothing has changed although `changes` may have run, or `io`, after which the environment is unusable.
    */
@@ -115,8 +112,8 @@ export interface Environment {
   /** The reason why a client may not add `bytes`, in one line. */
   explainRejection(bytes: number): string;
   /**
-   * Closes the environment (idempotent). Every commit is already on disk. On return the file is closed
-   * and can be opened again, unless views are open: they stay valid, and the promise resolves after the last.
+   * Closes the environment without a sync (idempotent). On return the file can be opened again, unless views are
+   * open: they stay valid, and the promise resolves after the last.
    */
   close(): Promise<void>;
   /** Closes the environment permanently, and removes its directory when no view is open any more. */

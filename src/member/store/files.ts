@@ -3,12 +3,14 @@
  * delay, tear or forget data. All are synchronous, as in disk.ts.
  */
 
-import { closeSync, ftruncateSync, mkdirSync, openSync, readdirSync, rmSync, writeSync, writevSync } from 'node:fs';
+import { ftruncateSync, mkdirSync, openSync, readdirSync, readSync, writeSync, writevSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { plainBytes } from '../../base/bytes.js';
+import { type BackgroundSync, beginSync, closeAfterSync } from '../../runtime/background-sync.js';
 import { readWholeFile } from '../../runtime/file-errors.js';
 import { type SyncMode, syncData, syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
+import { removePath } from './remove.js';
 
 const FILL_CHUNK_BYTES = 1 << 20;
 
@@ -23,7 +25,11 @@ export interface Files {
   truncate(handle: number, length: number): void;
   /** Makes the data and the metadata needed to read them durable. `mode` is `full` by default. */
   datasync(handle: number, mode?: SyncMode): void;
+  /** Like `datasync`, but does not block. The handle must have no other sync in progress. */
+  beginDatasync(handle: number, mode?: SyncMode): BackgroundSync;
   close(handle: number): void;
+  /** Reads `length` bytes at `position`. Those after the end of the file are zeros. */
+  readAt(handle: number, position: number, length: number): Uint8Array;
   /** The whole content; undefined if there is no such file. */
   read(file: string): Uint8Array | undefined;
   rename(from: string, to: string): void;
@@ -47,7 +53,13 @@ export const nodeFiles: Files = {
   },
   truncate: (handle, length) => ftruncateSync(handle, length),
   datasync: syncData,
-  close: handle => closeSync(handle),
+  beginDatasync: beginSync,
+  close: closeAfterSync,
+  readAt: (handle, position, length) => {
+    const bytes = new Uint8Array(length);
+    readSync(handle, bytes, 0, length, position);
+    return bytes;
+  },
   read: file => unlessMissing(() => plainBytes(readWholeFile(file)), undefined),
   rename: renamePath,
   syncDirectory,
@@ -55,11 +67,16 @@ export const nodeFiles: Files = {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   },
   list: directory => unlessMissing(() => readdirSync(directory), []),
-  remove: target => rmSync(target, { recursive: true, force: true }),
+  remove: target => removePath(target),
 };
 
 /** The real disk without syncs, for data that may be lost with the machine. */
-export const nodeFilesUnsynced: Files = { ...nodeFiles, datasync: () => {}, syncDirectory: () => {} };
+export const nodeFilesUnsynced: Files = {
+  ...nodeFiles,
+  datasync: () => {},
+  beginDatasync: () => () => true,
+  syncDirectory: () => {},
+};
 
 /** Writes a small file so that it is complete or missing after a crash. */
 export function writeFileDurably(files: Files, file: string, bytes: Uint8Array): void {

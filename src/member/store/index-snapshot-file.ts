@@ -1,17 +1,18 @@
 /**
  * The file that holds an index snapshot, in the directory of its state:
  *
- *   index-new ─> written ─> index-<checksum> ─> a commit of the state references it ─> the previous one is removed
+ *   index-new ─> written ─> index-<checksum> ─> a durable commit references it ─> the previous one is removed
  *
  * A file is valid only while the last commit of its own state references it (applied.ts). A file that is unfinished,
  * torn by a power cut, newer than the state or from another state is therefore ignored. Releases without index
  * snapshots reference none. The file need not be durable, because without it startup reads all records.
  *
- * A large file is synced and removed in steps. The system would otherwise write or free hundreds of megabytes at once,
- * and the fsyncs of all members would wait for that.
+ * A large file is synced in steps. The system would otherwise write hundreds of megabytes at once, and the fsyncs of all
+ * members would wait for that.
  */
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
+import type { BackgroundSync } from '../../runtime/background-sync.js';
 import { isNoSpaceError } from '../../runtime/file-errors.js';
 import type { Files } from './files.js';
 import { asStorageError } from './storage-error.js';
@@ -27,9 +28,8 @@ export interface IndexSnapshotRef {
 
 const PREFIX = 'index-';
 const UNFINISHED = `${PREFIX}new`;
-/** Each of these steps occupies a disk for a few milliseconds at most. */
+/** A step occupies a disk for a few milliseconds at most. */
 const SYNC_STEP_BYTES = 1 << 20;
-const TRUNCATE_STEP_BYTES = 512 << 10;
 
 /** An index snapshot that is being written. Its methods throw operating system errors. */
 export class IndexSnapshotFile {
@@ -38,6 +38,7 @@ export class IndexSnapshotFile {
   readonly #handle: number;
   #bytes = 0;
   #syncedBytes = 0;
+  #hasSynced: BackgroundSync = () => true;
   #checksum = 0;
 
   constructor(files: Files, directory: string) {
@@ -55,12 +56,12 @@ export class IndexSnapshotFile {
     this.#bytes += chunk.length;
   }
 
-  /** Syncs the file every `stepScale` steps. Any failure but a full disk is a StorageError, as for other syncs. */
+  /** Syncs in the background every `stepScale` steps. Any failure but a full disk is a StorageError, as elsewhere. */
   syncIfDue(stepScale = 1): void {
-    if (this.#bytes - this.#syncedBytes < SYNC_STEP_BYTES * stepScale) return;
-    this.#syncedBytes = this.#bytes;
     try {
-      this.#files.datasync(this.#handle, 'batched');
+      if (this.#bytes - this.#syncedBytes < SYNC_STEP_BYTES * stepScale || !this.#hasSynced()) return;
+      this.#syncedBytes = this.#bytes;
+      this.#hasSynced = this.#files.beginDatasync(this.#handle, 'batched');
     } catch (error) {
       throw isNoSpaceError(error) ? error : asStorageError(error, 'sync of the index snapshot failed');
     }
@@ -88,26 +89,6 @@ export function readIndexSnapshotFile(files: Files, directory: string, ref: Inde
   } catch {
     return undefined;
   }
-}
-
-/**
- * Cuts a step off the end of an index snapshot that is no longer referenced. Returns the rest, or undefined if the file
- * is small enough to be removed. Throws operating system errors.
- */
-export function truncateIndexSnapshot(
-  files: Files,
-  directory: string,
-  ref: IndexSnapshotRef,
-): IndexSnapshotRef | undefined {
-  const bytes = ref.bytes - TRUNCATE_STEP_BYTES;
-  if (bytes <= 0) return undefined;
-  const handle = files.open(join(directory, fileOf(ref)), false);
-  try {
-    files.truncate(handle, bytes);
-  } finally {
-    files.close(handle);
-  }
-  return { ...ref, bytes };
 }
 
 /** Removes every index snapshot except the referenced one. */

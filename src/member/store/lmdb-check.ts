@@ -40,11 +40,14 @@ const READ_BYTES_MAX = 256 << 10;
 /** The file may end before its last free pages. LMDB can also leak pages, which are then neither written nor listed. */
 const LEAKED_PAGES_MAX = 4096;
 
-/** Throws StorageError `corrupt` if LMDB cannot safely open and use `file`. Nothing may write to the file meanwhile. */
-export function checkLmdbFile(file: string): void {
+/**
+ * Throws StorageError `corrupt` if LMDB cannot safely open and use `file`, once `durableMeta` is restored. Nothing may write
+ * to the file meanwhile.
+ */
+export function checkLmdbFile(file: string, durableMeta?: Uint8Array): void {
   const descriptor = openSync(file, 'r');
   try {
-    const meta = readNewestMeta(descriptor, file);
+    const meta = readNewestMeta(descriptor, file, durableMeta);
     const pages = new PageFile(file, descriptor, meta);
     const main = new TreeCheck(pages, 'main');
     const freeList = new TreeCheck(pages, 'freeList');

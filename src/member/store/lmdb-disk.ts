@@ -5,9 +5,9 @@ import { loadMacosCalls } from '../../runtime/system-calls.js';
 import type { MemberBoot } from '../../transport/control.js';
 import { SharedFlush } from '../../transport/shared-flush.js';
 import type { Disk } from './disk.js';
-import { nodeFiles, nodeFilesUnsynced } from './files.js';
+import { type Files, nodeFiles, nodeFilesUnsynced } from './files.js';
 import { LmdbEnvironment } from './lmdb-environment.js';
-import { syncShared } from './shared-sync.js';
+import { beginSharedSync, syncShared } from './shared-sync.js';
 import { SpacePolicy } from './space-policy.js';
 
 /** The disk for work outside a running member. */
@@ -23,19 +23,18 @@ export function chooseDisk({ settings, sharedFlush }: MemberBoot, space: SpacePo
   return canShare ? createSharingDisk(space, new SharedFlush(sharedFlush)) : createDisk(true, space);
 }
 
-function createDisk(durable: boolean, space: SpacePolicy, flush?: SharedFlush): Disk {
-  const files = durable ? nodeFiles : nodeFilesUnsynced;
-  return { durable, files, space, open: options => LmdbEnvironment.open(options, space, durable, flush) };
+function createDisk(durable: boolean, space: SpacePolicy, files = durable ? nodeFiles : nodeFilesUnsynced): Disk {
+  const open: Disk['open'] = options =>
+    LmdbEnvironment.open(options, { durable, space, files: options.files ?? files });
+  return { durable, files, space, open };
 }
 
 function createSharingDisk(space: SpacePolicy, flush: SharedFlush): Disk {
-  return {
-    ...createDisk(true, space, flush),
-    files: {
-      ...nodeFiles,
-      datasync: (handle, mode) =>
-        mode === 'batched' ? nodeFiles.datasync(handle, mode) : syncShared(flush, 'wal', handle),
-    },
-    announceAppends: members => flush.announceAppends(members),
+  const files: Files = {
+    ...nodeFiles,
+    datasync: (handle, mode) => (mode === 'batched' ? nodeFiles.datasync(handle, mode) : syncShared(flush, handle)),
+    beginDatasync: (handle, mode) =>
+      mode === 'batched' ? nodeFiles.beginDatasync(handle, mode) : beginSharedSync(flush, handle),
   };
+  return { ...createDisk(true, space, files), announceAppends: members => flush.announceAppends(members) };
 }

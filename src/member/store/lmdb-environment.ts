@@ -1,9 +1,7 @@
 /**
- * An LMDB environment with the options that make it durable.
+ * An LMDB environment, and the rules for its safe use.
  *
- *   - overlappingSync off: a commit is on disk when it returns, never "visible first, flushed later".
- *   - safeRestore on: nothing that was not flushed is ever trusted by a reopen. (With overlappingSync off LMDB has no
- *     unflushed commit to trust: the flag is a safeguard in case overlappingSync is ever enabled.)
+ *   - LMDB syncs nothing: a commit is visible at once, and durable later (commit-sync.ts).
  *   - synchronous transactions only, all through commit(): one place that writes, fails and is measured. No
  *     asynchronous puts: they keep pointers to their values.
  *   - one unnamed tree, binary keys and values; tables are key prefixes (schema of the owner). One tree means one path
@@ -15,39 +13,35 @@
  *   - LMDB crashes on a damaged file, so every existing file is validated before it is opened (lmdb-check.ts).
  *   - LMDB can split a page into halves that do not fit, so some puts are preceded by a larger one (page-split.ts).
  *   - on macOS, a transaction may have to wait for a semaphore (semaphores.ts).
- *   - on macOS, every commit is followed by a full sync. LMDB writes its meta page with O_DSYNC, which leaves it in the
- *     drive's cache there (OpenLDAP's ITS#10454). Members share that sync, but not the one that LMDB makes before it
- *     writes the meta page. LMDB ignores a failure of that one if a weaker sync succeeds, so errno is checked.
  *   - LMDB opens the data file without O_CLOEXEC (ITS#8579). The flag is added, because a child process would keep the
  *     space of a removed file in use.
  *
  * Invariants:
- *   - After a failed commit the environment rejects every use, because a later fsync can succeed although pages of the
- *     failed one are gone. The exception is a lack of space, if the last commit is still the same. No commit then refers
- *     to the pages of the failed one, and the next one writes all of its own.
+ *   - After a failed commit the environment rejects every use. The exception is a lack of space, if the last commit is
+ *     still the same. No commit then refers to the pages of the failed one, and the next one writes all of its own.
  *   - A process has one LmdbEnvironment for each file, and awaits close() before it opens the file again.
  *   - A thread is never terminated inside lmdb (transport/store-gate.ts, transport/termination-lock.ts).
  */
 import { closeSync, existsSync, fstatSync, ftruncateSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
-import { allDbs, type RootDatabaseOptionsWithPath } from 'lmdb';
+import { allDbs, type RootDatabaseOptionsWithPath, type Transaction } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes, plainBytes } from '../../base/bytes.js';
+import { hasBackgroundSyncs, waitForBackgroundSyncs } from '../../runtime/background-sync.js';
 import { attempt, findErrorCode, isNoSpaceError } from '../../runtime/file-errors.js';
-import { syncData, takeHiddenSyncError } from '../../runtime/file-sync.js';
 import { readFreeBytes } from '../../runtime/file-systems.js';
 import { platform } from '../../runtime/platform.js';
 import { setCloseOnExec } from '../../runtime/system-calls.js';
 import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
-import type { SharedFlush } from '../../transport/shared-flush.js';
+import { CommitSync, type EnvironmentDisk } from './commit-sync.js';
 import { dataFileIn, type Environment, type EnvironmentOptions, type View, type Visitor, type Writer } from './disk.js';
+import { MetaPages, transactionOf } from './durable-meta.js';
 import { fillWithZeros, nodeFiles } from './files.js';
 import { checkLmdbFile } from './lmdb-check.js';
 import { hasCommit, META_PAGES } from './lmdb-meta.js';
 import { lockFileIn, withLockFile } from './lock-file.js';
 import { createFiller, needsFiller, SAFE_KEY_BYTES_MAX } from './page-split.js';
-import { removeEnvironment } from './remove-environment.js';
+import { removePath } from './remove.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
-import { syncShared } from './shared-sync.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
 import { CommitSpace, RejectedWriteError, type SpacePolicy } from './space-policy.js';
 import { SpareFile } from './spare-file.js';
@@ -95,16 +89,22 @@ const NO_COPIES = {
 };
 
 /**
- * Removes an environment whose creation was interrupted by a power cut. LMDB writes the first two pages without a sync,
- * and crashes with a segmentation fault if they never reached the disk. Only an environment without any committed
- * transaction is removed.
+ * Validates an existing file, and returns it to its last durable commit. Without one, the environment is removed unless it
+ * must exist: LMDB crashes with a segmentation fault if a power cut has lost the first two pages.
  */
-function removeUncommitted(directory: string): void {
+function recoverFile({ directory, mustExist }: EnvironmentOptions): void {
   const file = dataFileIn(directory);
   if (!existsSync(file)) return;
-  const descriptor = openSync(file, 'r');
+  // LMDB's own error for a denied access would have neither the code nor the path.
+  const descriptor = openSync(file, 'r+');
   try {
-    if (hasCommit(descriptor)) return;
+    const pages = new MetaPages(nodeFiles, descriptor);
+    const durable = pages.readDurable();
+    if (mustExist === true || (durable === undefined ? hasCommit(descriptor) : transactionOf(durable) > 0)) {
+      checkLmdbFile(file, durable);
+      pages.restore();
+      return;
+    }
   } finally {
     closeSync(descriptor);
   }
@@ -115,6 +115,7 @@ function removeUncommitted(directory: string): void {
 export class LmdbEnvironment implements Environment {
   /** The directory of its files. */
   readonly directory: string;
+  readonly commitSync: CommitSync;
   readonly #options: Omit<RootDatabaseOptionsWithPath, 'path'>;
   #database: Database;
   readonly #what: 'log' | 'state';
@@ -123,12 +124,8 @@ export class LmdbEnvironment implements Environment {
   #mappedBytes: number;
   readonly #writer: Writer;
   readonly #ownsPath: () => boolean;
-  readonly #faults: EnvironmentOptions['faults'];
   readonly #policy: SpacePolicy;
   readonly #space: CommitSpace;
-  /** The data file, if commits need a full sync of their own. */
-  readonly #syncDescriptor: number | undefined;
-  readonly #sharedFlush: SharedFlush | undefined;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
   #pageBytes = 4096;
   /** Created by the first commit, because its size depends on that of a page. */
@@ -147,19 +144,14 @@ export class LmdbEnvironment implements Environment {
   #lastViewDone: () => void = () => {};
 
   /** Validates and opens an environment, or creates it. Throws StorageError as Disk.open describes. */
-  static open(
-    options: EnvironmentOptions,
-    policy: SpacePolicy,
-    durable: boolean,
-    sharedFlush?: SharedFlush,
-  ): LmdbEnvironment {
+  static open(options: EnvironmentOptions, disk: EnvironmentDisk): LmdbEnvironment {
     const { what, directory, mapSizeBytes } = options;
     try {
       const path = dataFileIn(directory);
-      if (options.mustExist !== true) removeUncommitted(directory);
+      recoverFile(options);
       const file = statSync(path, { throwIfNoEntry: false });
-      if (file !== undefined) checkLmdbFile(path);
-      else if (options.mustExist === true) throw new StorageError(StorageErrorKind.Inconsistent, `${path} is missing`);
+      if (file === undefined && options.mustExist === true)
+        throw new StorageError(StorageErrorKind.Inconsistent, `${path} is missing`);
       const doubledBytes = 2 * (file?.size ?? 0);
       const mappedBytes = Math.max(Math.min(mapSizeBytes, initialMapBytes(addressSpaceLimit())), doubledBytes);
       const mapProblem = addressSpaceShortage(mappedBytes);
@@ -168,37 +160,21 @@ export class LmdbEnvironment implements Environment {
       // Validating a large file takes seconds.
       if (options.ownsPath?.() === false) throw new StorageError(StorageErrorKind.Inconsistent, `${path} is missing`);
       if (file === undefined) mkdirSync(directory, { recursive: true, mode: 0o700 });
-      if (file === undefined) policy.requireSpace(directory, NEW_ENVIRONMENT_BYTES, 'file');
-      // LMDB's own error for a denied access would have neither the code nor the path.
-      if (file !== undefined) closeSync(openSync(path, 'r+'));
-      return new LmdbEnvironment(
-        { ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) },
-        policy,
-        mappedBytes,
-        durable,
-        sharedFlush,
-      );
+      if (file === undefined) disk.space.requireSpace(directory, NEW_ENVIRONMENT_BYTES, 'file');
+      return new LmdbEnvironment({ ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) }, disk, mappedBytes);
     } catch (error) {
       throw asStorageError(error, `cannot open the ${what} environment ${directory}`);
     }
   }
 
-  private constructor(
-    options: EnvironmentOptions,
-    policy: SpacePolicy,
-    mappedBytes: number,
-    durable: boolean,
-    sharedFlush?: SharedFlush,
-  ) {
-    this.#sharedFlush = sharedFlush;
+  private constructor(options: EnvironmentOptions, disk: EnvironmentDisk, mappedBytes: number) {
     this.#what = options.what;
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
     this.#mappedBytes = mappedBytes;
     this.#ownsPath = options.ownsPath ?? (() => true);
-    this.#faults = options.faults;
-    this.#policy = policy;
-    this.#space = new CommitSpace(policy, this);
+    this.#policy = disk.space;
+    this.#space = new CommitSpace(disk.space, this);
     const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       noSubdir: false,
@@ -211,12 +187,11 @@ export class LmdbEnvironment implements Environment {
       compression: false,
       cache: false,
       overlappingSync: false,
-      safeRestore: true,
-      noSync: !durable,
+      noSync: true,
     };
     this.#options = lmdbOptions;
     this.#database = this.#openDatabase();
-    this.#syncDescriptor = durable && platform.hasFullSync ? this.#openDataFile() : undefined;
+    this.commitSync = this.#openCommitSync(disk);
     const put = (key: Uint8Array, value: Uint8Array): void => {
       assert(this.#database.putSync(key, value) as unknown as boolean, 'LMDB rejected a put');
     };
@@ -270,22 +245,21 @@ export class LmdbEnvironment implements Environment {
   }
 
   /**
-   * One transaction, on disk when this returns. `bytesEstimate` is what `changes` will put, keys included, `removals`
+   * One transaction, visible when this returns. `bytesEstimate` is what `changes` will put, keys included, `removals`
    * how many entries they remove. Throws StorageError `mapFull` or `noSpace` before anything is changed, `io` after
    * which the environment is unusable.
    */
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals = 0): void {
     if (this.#state !== 'open') this.#throwUnusable();
+    this.commitSync.beforeCommit();
     this.#space.commit(bytesEstimate, removals, () => this.#write(changes));
-    // Outside the transaction, whose semaphore other members may be waiting for (semaphores.ts).
-    this.#faults?.delay();
+    this.commitSync.afterCommit();
   }
 
   /** A read transaction that sees the last commit for as long as it is held; release it with done(). */
   holdView(): View {
-    this.#beginRead();
-    const transaction = this.#database.useReadTransaction();
-    let held = true;
+    if (this.#state !== 'open') this.#throwUnusable();
+    const { transaction, done } = this.#beginSnapshot();
     this.#views += 1;
     return {
       scan: (start, end, visit) => {
@@ -294,9 +268,7 @@ export class LmdbEnvironment implements Environment {
         }
       },
       done: () => {
-        if (!held) return;
-        held = false;
-        transaction.done();
+        if (!done()) return;
         this.#views -= 1;
         if (this.#views === 0) this.#lastViewDone();
       },
@@ -331,35 +303,32 @@ export class LmdbEnvironment implements Environment {
   }
 
   get failed(): boolean {
-    return this.#state === 'failed';
+    return this.#state === 'failed' || this.commitSync.failed;
   }
 
-  /**
-   * Closes the environment. Idempotent. Nothing is flushed, because every commit already was. The file is closed on
-   * return and may be reopened, unless views are open: they keep seeing their commit, and the promise resolves after
-   * the last is closed.
-   */
   close(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed;
     this.#state = 'closed';
-    this.#closed =
+    this.commitSync.close();
+    const closed =
       this.#views === 0
         ? this.#database.close()
         : new Promise((resolve, reject) => {
             this.#lastViewDone = () => this.#database.close().then(resolve, reject);
           });
+    this.#closed = closed.then(waitForBackgroundSyncs);
     if (this.#preallocated !== undefined) closeSync(this.#preallocated.descriptor);
-    if (this.#syncDescriptor !== undefined) closeSync(this.#syncDescriptor);
     return this.#closed;
   }
 
   /** Closes the environment permanently, and removes its directory once no view is open. */
   discard(): void {
     const remove = (): void => {
-      if (this.#ownsPath()) removeEnvironment(this.directory);
+      if (this.#ownsPath()) removePath(this.directory, dataFileIn(this.directory));
     };
     const closed = this.close();
-    if (this.#views === 0) remove();
+    // A sync in progress keeps the file open.
+    if (this.#views === 0 && (platform.movesOpenFiles || !hasBackgroundSyncs())) remove();
     else void closed.then(remove);
   }
 
@@ -413,16 +382,7 @@ export class LmdbEnvironment implements Environment {
     this.#readStats();
     this.#state = 'writing';
     try {
-      this.#sharedFlush?.announceCommit();
-      this.#database.transactionSync(() => {
-        changes(this.#writer);
-        this.#faults?.failIfDue();
-        // An earlier error is not one of this commit.
-        takeHiddenSyncError();
-      });
-      const hidden = takeHiddenSyncError();
-      if (hidden !== undefined) throw hidden;
-      this.#syncMetaPage();
+      this.#database.transactionSync(() => changes(this.#writer));
     } catch (error) {
       this.#state = 'failed';
       const canRepeat = attempt(() => this.#lacksSpace(error) && this.#recover());
@@ -432,12 +392,6 @@ export class LmdbEnvironment implements Environment {
     }
     this.#state = 'open';
     this.#statsAreCurrent = false;
-  }
-
-  #syncMetaPage(): void {
-    if (this.#syncDescriptor === undefined) return;
-    if (this.#sharedFlush === undefined) syncData(this.#syncDescriptor);
-    else syncShared(this.#sharedFlush, 'commit', this.#syncDescriptor);
   }
 
   /** Returns whether LMDB has failed for lack of space. Any other error may have followed a successful commit. */
@@ -461,8 +415,10 @@ export class LmdbEnvironment implements Environment {
     };
     // After a failed write of the meta page, LMDB begins no transaction until the file is opened again.
     if (attempt(readLastCommit) === undefined && this.#views === 0) {
-      void this.#database.close();
-      this.#database = this.#openDatabase();
+      this.commitSync.withoutPins(() => {
+        void this.#database.close();
+        this.#database = this.#openDatabase();
+      });
     }
     return readLastCommit() === this.#lastCommit;
   }
@@ -500,13 +456,27 @@ export class LmdbEnvironment implements Environment {
     return database;
   }
 
-  #openDataFile(): number {
+  #openCommitSync(disk: EnvironmentDisk): CommitSync {
     try {
-      return openSync(dataFileIn(this.directory), 'r+');
+      return new CommitSync(disk, dataFileIn(this.directory), () => this.#beginSnapshot().done);
     } catch (error) {
       void this.#database.close();
       throw error;
     }
+  }
+
+  /** Begins a read transaction that sees the last commit until the first call of `done`, which returns true. */
+  #beginSnapshot(): { readonly transaction: Transaction; readonly done: () => boolean } {
+    beginRead(this.#database);
+    const transaction = this.#database.useReadTransaction();
+    let isHeld = true;
+    const done = (): boolean => {
+      if (!isHeld) return false;
+      isHeld = false;
+      transaction.done();
+      return true;
+    };
+    return { transaction, done };
   }
 
   #readStats(): void {

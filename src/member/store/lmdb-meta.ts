@@ -29,15 +29,25 @@ export interface LmdbMeta {
 }
 
 export const META_PAGES = 2;
+/** Commits change a meta page from this offset on. */
+export const META_START = 40;
 
 const META_BYTES = 160;
-const OFFSET = { pageFlags: 18, magic: 24, version: 28, freeList: 48, main: 96, lastPage: 144, transaction: 152 };
+export const META_OFFSET = {
+  pageFlags: 18,
+  magic: 24,
+  version: 28,
+  freeList: 48,
+  main: 96,
+  lastPage: 144,
+  transaction: 152,
+};
 const TREE_OFFSET = { flags: 4, depth: 6, branchPages: 8, leafPages: 16, overflowPages: 24, entries: 32, root: 40 };
 const META_PAGE_FLAG = 0x08;
 const MAGIC = 0xbeefc0de;
 const DATA_VERSION = 2;
 const NO_PAGE = 2n ** 64n - 1n;
-const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536];
+export const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536];
 /** The flags of the free list: MDB_INTEGERKEY, and the environment's MDB_SAFE_RESTORE, which has no effect in a file. */
 const INTEGER_KEYS = 0x08;
 const SAFE_RESTORE = 0x800;
@@ -46,17 +56,18 @@ const SAFE_RESTORE = 0x800;
 export function hasCommit(descriptor: number): boolean {
   return [0, ...PAGE_SIZES].some(position => {
     const view = readMetaBytes(descriptor, position);
-    return view?.getUint32(OFFSET.magic, true) === MAGIC && view.getBigUint64(OFFSET.transaction, true) > 0n;
+    return view?.getUint32(META_OFFSET.magic, true) === MAGIC && view.getBigUint64(META_OFFSET.transaction, true) > 0n;
   });
 }
 
 /**
  * Returns the meta page that LMDB will use. Throws StorageError `corrupt` if either page is invalid, because an invalid
- * page may have been the newer one.
+ * page may have been the newer one. `durable` is the file's durable meta, which will replace that of both pages.
  */
-export function readNewestMeta(descriptor: number, file: string): LmdbMeta {
-  const even = readMeta(descriptor, file, 0, 0);
-  const odd = readMeta(descriptor, file, 1, even.pageBytes);
+export function readNewestMeta(descriptor: number, file: string, durable?: Uint8Array): LmdbMeta {
+  const even = readMeta(descriptor, file, 0, 0, durable);
+  const odd = readMeta(descriptor, file, 1, even.pageBytes, durable);
+  if (durable !== undefined) return even;
   const isConsecutive = even.transaction % 2 === 0 && Math.abs(even.transaction - odd.transaction) === 1;
   if (!isConsecutive || even.pageBytes !== odd.pageBytes) throw damagedFile(file, 'its meta pages do not match');
   return even.transaction > odd.transaction ? even : odd;
@@ -67,24 +78,25 @@ export function readUint64(view: DataView, at: number): number {
   return view.getUint32(at, true) + view.getUint32(at + 4, true) * 2 ** 32;
 }
 
-function readMeta(descriptor: number, file: string, page: number, position: number): LmdbMeta {
+function readMeta(descriptor: number, file: string, page: number, position: number, durable?: Uint8Array): LmdbMeta {
   const view = readMetaBytes(descriptor, position);
   if (view === undefined) throw damagedFile(file, `it ends before meta page ${page}`);
-  const pageBytes = view.getUint32(OFFSET.freeList, true);
+  if (durable !== undefined) new Uint8Array(view.buffer).set(durable, META_START);
+  const pageBytes = view.getUint32(META_OFFSET.freeList, true);
   const isValid =
-    view.getUint16(OFFSET.pageFlags, true) === META_PAGE_FLAG &&
-    view.getUint32(OFFSET.magic, true) === MAGIC &&
-    view.getUint16(OFFSET.version, true) === DATA_VERSION &&
+    view.getUint16(META_OFFSET.pageFlags, true) === META_PAGE_FLAG &&
+    view.getUint32(META_OFFSET.magic, true) === MAGIC &&
+    view.getUint16(META_OFFSET.version, true) === DATA_VERSION &&
     PAGE_SIZES.includes(pageBytes) &&
-    (view.getUint16(OFFSET.freeList + TREE_OFFSET.flags, true) & ~SAFE_RESTORE) === INTEGER_KEYS &&
-    view.getUint16(OFFSET.main + TREE_OFFSET.flags, true) === 0;
+    (view.getUint16(META_OFFSET.freeList + TREE_OFFSET.flags, true) & ~SAFE_RESTORE) === INTEGER_KEYS &&
+    view.getUint16(META_OFFSET.main + TREE_OFFSET.flags, true) === 0;
   if (!isValid) throw damagedFile(file, `meta page ${page} is invalid`);
   return {
     pageBytes,
-    transaction: readUint64(view, OFFSET.transaction),
-    lastPage: readUint64(view, OFFSET.lastPage),
-    freeList: readTreeSummary(view, OFFSET.freeList),
-    main: readTreeSummary(view, OFFSET.main),
+    transaction: readUint64(view, META_OFFSET.transaction),
+    lastPage: readUint64(view, META_OFFSET.lastPage),
+    freeList: readTreeSummary(view, META_OFFSET.freeList),
+    main: readTreeSummary(view, META_OFFSET.main),
   };
 }
 

@@ -1,12 +1,12 @@
 /**
  * A member's replicated state on disk: the records of keys by revision, and a few small tables. Writes are buffered.
  *
- *   put, delete ──> buffer in memory ──commit()──> LMDB, ONE synced transaction with appliedIndex and appliedTerm
+ *   put, delete ──> buffer in memory ──commit()──> LMDB, ONE transaction with the applied index ──sync──> durable
  *   get, scan   ──> buffer first, then LMDB
  *
- * Nothing is durable before commit(), and everything is after it. A crash loses what followed the last commit. The
- * member then applies those entries again from its log, beginning after the stored applied index. Every commit writes
- * that index in the same transaction as the effects of the entries up to it.
+ * A crash loses what followed the last durable commit (commit-sync.ts). The member then applies those entries again from
+ * its log, beginning after the stored applied index. Every commit writes that index in the same transaction as the
+ * effects of the entries up to it.
  *
  * A commit also references the state's index snapshot, if there is one (index-snapshot-file.ts). Deleting a record that
  * is newer than the snapshot invalidates it, and that commit drops the reference. Releases without index snapshots
@@ -24,6 +24,7 @@ import { compareBytes } from '../../base/bytes.js';
 import type { ChecksummedPart } from '../../base/crc32c.js';
 import type { RecordVisitor, Revision } from '../mvcc/storage.js';
 import { decodeApplied, encodeApplied } from './applied.js';
+import type { CommitSync } from './commit-sync.js';
 import { type Disk, dataFileIn, type Environment, type View, type Visitor, type Writer } from './disk.js';
 import type { Files } from './files.js';
 import { type IndexSnapshotRef, readIndexSnapshotFile } from './index-snapshot-file.js';
@@ -90,7 +91,7 @@ export interface CommitLimits {
   readonly commitBytesMax?: number;
 }
 
-/** The milliseconds for deletions, for puts, and for LMDB's own work including the sync. */
+/** The milliseconds for deletions, for puts, and for LMDB's own work. */
 export type CommitObserver = (deleteMs: number, putMs: number, commitMs: number) => void;
 
 /** Called after every commit with the keys of the tree that existed before and were changed or removed. */
@@ -102,7 +103,7 @@ interface SmallChange {
   readonly stored: Uint8Array | undefined;
 }
 
-/** A commit has two syncs, whatever its size. Within these limits it delays a turn by a few milliseconds. */
+/** Within these limits a commit delays a turn by a few milliseconds. */
 const COMMIT_BYTES_MAX = 4 << 20;
 const COMMIT_RECORDS_MAX = 6000;
 /** Deletions and changes of small tables may each dirty a separate page. */
@@ -136,10 +137,12 @@ export class StateStore {
   #reportedBytes = 0;
   #appliedIndex: number;
   #appliedTerm: number;
+  /** The applied index of the last commit, and of the last durable one. */
+  #committedIndex: number;
   #durableIndex: number;
   /** The index snapshot that the next commits will reference, and the one that the last commit references. */
   #indexSnapshot: IndexSnapshotRef | undefined;
-  #durableIndexSnapshot: IndexSnapshotRef | undefined;
+  #committedIndexSnapshot: IndexSnapshotRef | undefined;
   /**
    * The newest revision on which the index snapshot may depend. It omits the lease of a key that changed while it was
    * written, so it needs the record of that change.
@@ -194,8 +197,9 @@ export class StateStore {
     const { index, term, indexSnapshot } = decodeApplied(applied);
     this.#appliedIndex = index;
     this.#appliedTerm = term;
+    this.#committedIndex = index;
     this.#durableIndex = index;
-    this.#durableIndexSnapshot = indexSnapshot;
+    this.#committedIndexSnapshot = indexSnapshot;
     const lastRecord = environment.lastKey(new Uint8Array([RECORD_PREFIX]), END_KEY);
     if (lastRecord !== undefined) {
       this.#lastMain = mainOf(lastRecord);
@@ -363,11 +367,21 @@ export class StateStore {
     return this.#durableIndex;
   }
 
+  /** Whether the last commit lacks an applied entry, or another change. */
+  get isDirty(): boolean {
+    return this.#appliedIndex > this.#committedIndex || this.pendingOperations > 0;
+  }
+
+  /** Makes the commits durable. */
+  get commitSync(): CommitSync {
+    return this.#environment.commitSync;
+  }
+
   // The index snapshot.
 
   /** The index snapshot that the last commit references; undefined if there is none or it is invalid. */
   get indexSnapshot(): IndexSnapshotRef | undefined {
-    return this.#durableIndexSnapshot;
+    return this.#committedIndexSnapshot;
   }
 
   /** Sets the index snapshot that the next commit references; undefined for none. Its file must be complete. */
@@ -389,7 +403,7 @@ export class StateStore {
 
   /** The number of puts and deletions that the next commit will make. */
   get pendingOperations(): number {
-    const names = this.#validIndexSnapshot === this.#durableIndexSnapshot ? 0 : 1;
+    const names = this.#validIndexSnapshot === this.#committedIndexSnapshot ? 0 : 1;
     return this.#records.length + this.#deletions.size + this.#small.size + names;
   }
 
@@ -406,7 +420,7 @@ export class StateStore {
   commitIfDue(nowMs: number, limits: CommitLimits = {}): boolean {
     if (this.#rejection !== undefined && nowMs - this.#rejectionCheckedMs >= SPACE_CHECK_INTERVAL_MS)
       this.#recheckRejection(nowMs);
-    if (this.#appliedIndex === this.#durableIndex && this.pendingOperations === 0) {
+    if (!this.isDirty) {
       this.#pendingSinceMs = undefined;
       return false;
     }
@@ -487,11 +501,11 @@ export class StateStore {
   }
 
   /**
-   * Writes the buffer and the applied index in one synced transaction. Throws StorageError `mapFull` or `noSpace`,
+   * Writes the buffer and the applied index in one transaction. Throws StorageError `mapFull` or `noSpace`,
    * after which nothing is written and the store can still be used, or `io`, which is fatal.
    */
   commit(): void {
-    if (this.#appliedIndex === this.#durableIndex && this.pendingOperations === 0) return;
+    if (!this.isDirty) return;
     this.#committing?.();
     const indexSnapshot = this.#validIndexSnapshot;
     const beganMs = performance.now();
@@ -510,8 +524,12 @@ export class StateStore {
     this.#environment.commit(this.pendingBytes, changes, this.#deletions.size + this.#small.size);
     this.#noSpaceReason = undefined;
     this.#committed?.(deletedMs - beganMs, putMs - deletedMs, performance.now() - putMs);
-    this.#durableIndex = this.#appliedIndex;
-    this.#durableIndexSnapshot = indexSnapshot;
+    const index = this.#appliedIndex;
+    this.#committedIndex = index;
+    this.commitSync.whenDurable(() => {
+      this.#durableIndex = index;
+    });
+    this.#committedIndexSnapshot = indexSnapshot;
     if (this.#listener !== undefined) this.#listener(this.#changedKeys());
     this.#records.clear();
     this.#deletions.clear();
@@ -596,23 +614,32 @@ export class StateStore {
     return this.#environment.entries();
   }
 
-  /** Continues with an environment that has the same content. Returns the previous one, which the caller discards. */
+  /** Continues with a durable copy of the last commit. Returns the previous one, which the caller discards. */
   adopt(environment: Environment): Environment {
-    assert(
-      this.pendingOperations === 0 && this.#durableIndex === this.#appliedIndex,
-      'an environment is replaced only right after a commit',
-    );
+    assert(!this.isDirty && environment.commitSync.isDurable, 'an environment is replaced by a durable, complete copy');
     const previous = this.#environment;
     this.#environment = environment;
+    this.#durableIndex = this.#committedIndex;
     this.#reportedBytes = 0;
     // The index snapshot is in the previous environment's directory, which will be removed.
     this.#indexSnapshot = undefined;
-    this.#durableIndexSnapshot = undefined;
+    this.#committedIndexSnapshot = undefined;
     return previous;
   }
 
-  /** Closes the store without a commit. Idempotent. */
+  /** Makes the last commit durable, and closes the store without the buffer. Throws StorageError `io`. */
   close(): Promise<void> {
+    try {
+      if (!this.#environment.failed) this.commitSync.sync();
+    } catch (error) {
+      void this.abandon();
+      throw error;
+    }
+    return this.abandon();
+  }
+
+  /** Closes the store without writing anything, as a crash would. Idempotent. */
+  abandon(): Promise<void> {
     return this.#environment.close();
   }
 
@@ -685,7 +712,7 @@ function createState(environment: Environment, directory: string, stamp: Stamp, 
   environment.scanKeys(FIRST_KEY, END_KEY, 1, () => {
     throw incompleteStateError(directory);
   });
-  // The commit completes these syncs, so a state that has a commit also has a durable name.
+  // The sync before the first commit completes these, so a state that has a commit also has a durable name.
   files.syncDirectory(directory, 'batched');
   files.syncDirectory(dirname(directory), 'batched');
   environment.commit(0, writer => {

@@ -101,6 +101,7 @@ export class StateImporter {
       writer.put(APPLIED_KEY, encodeApplied({ index, term }));
       writer.put(STAMP_KEY, encodeStamp(this.#options.stamp));
     });
+    this.#environment.commitSync.sync();
     this.#state = 'finished';
     const { files } = this.#options.disk;
     files.syncDirectory(this.#target);
@@ -123,6 +124,8 @@ export class StateImporter {
         else writer.put(key, value);
       }
     });
+    // The sync at the end then has little left to write.
+    this.#environment.commitSync.advance();
     this.#pending = [];
     this.#pendingBytes = 0;
   }

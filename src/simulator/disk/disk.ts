@@ -3,9 +3,9 @@
  *
  *     write ──> visible ──datasync──> survives a power cut (file.ts)
  *     create, rename, remove ──> visible ──directory sync──> survives; otherwise only a prefix of the changes does
- *     commit of an environment ──> visible and synced atomically
+ *     commit of an environment ──> visible; its pages are writes to a file (data-file.ts)
  *
- * As on macOS, a `batched` sync only reaches the drive's cache. The next full sync or commit flushes that cache.
+ * As on macOS, a `batched` sync only reaches the drive's cache. The next full sync flushes that cache.
  *
  * Faults can be injected in any call: a power cut before, during or after a write, an I/O error, ignored syncs, a full
  * disk, a flipped bit, or a damaged page of an environment (page-damage.ts).
@@ -16,15 +16,17 @@ import { crc32c } from '../../base/crc32c.js';
 import type { Prng } from '../../base/prng.js';
 import { WAL_RECORD_HEADER_BYTES, WAL_RECORDS_START } from '../../member/log/wal-file.js';
 import type { Disk, Environment, EnvironmentOptions } from '../../member/store/disk.js';
+import { MetaPages } from '../../member/store/durable-meta.js';
 import type { Files } from '../../member/store/files.js';
 import { viewOf } from '../../member/store/numbers.js';
 import { SpacePolicy } from '../../member/store/space-policy.js';
 import { StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
-import { SimulatedEnvironment, SimulatedTree } from './environment.js';
+import { SimulatedTree } from './data-file.js';
+import { SimulatedEnvironment } from './environment.js';
 import { PAGE_BYTES, SimulatedFile } from './file.js';
-import { damagePage, type PageDamage, validate } from './page-damage.js';
-import { type TreeRoot, TreeWriter, treeScan } from './tree.js';
+import { damagePage, damageValue, type PageDamage, validate } from './page-damage.js';
+import type { TreeRoot } from './tree.js';
 
 /** The power failed during this call. The member must not catch this error and continue. */
 export class PowerCut extends Error {
@@ -44,6 +46,8 @@ export type FullDiskKind = 'reported' | 'quota' | 'copy-on-write';
 
 /** The space policy's unit. Runs write little, so it is smaller than on a real disk. */
 const SPACE_UNIT_BYTES = 64 << 10;
+/** The most polls after which a sync in the background ends on average. */
+const SYNC_POLLS_MAX = 4;
 /** The name of a complete index snapshot ends with its checksum (member/store/index-snapshot-file.ts). */
 const INDEX_SNAPSHOT = /index-([0-9a-f]{8})$/;
 const UNFINISHED_INDEX_SNAPSHOT = 'index-new';
@@ -89,6 +93,11 @@ export class SimulatedDisk implements Disk {
   space = this.#createPolicy();
   /** Called for each successful fsync, with the name of its file. */
   onSync: (name: string) => void = () => {};
+  /** Called when an fsync begins in the background. Returns a function that tells whether it may end. */
+  scheduleSync = (_name: string): (() => boolean) => {
+    const endChance = 1 / (1 + this.#prng.nextBelow(SYNC_POLLS_MAX));
+    return () => this.#prng.nextFloat() < endChance;
+  };
 
   constructor(prng: Prng) {
     this.#prng = prng;
@@ -114,9 +123,9 @@ export class SimulatedDisk implements Disk {
         found = new SimulatedFile();
         this.#change({ directory: path.dirname(file), remove: undefined, set: [file, found] });
       }
-      if (!(found instanceof SimulatedFile)) throw systemError('ENOENT', `no such file, open '${file}'`);
+      if (found === undefined) throw systemError('ENOENT', `no such file, open '${file}'`);
       const handle = this.#nextHandle++;
-      this.#handles.set(handle, { name: path.basename(file), file: found });
+      this.#handles.set(handle, { name: path.basename(file), file: fileIn(found) });
       return handle;
     },
     write: (handle, bytes, length, position) => {
@@ -142,15 +151,23 @@ export class SimulatedDisk implements Disk {
     },
     datasync: (handle, mode) => {
       const file = this.#fileOf(handle);
-      try {
-        this.#call();
-      } catch (error) {
-        if (!(error instanceof PowerCut)) file.failSync();
-        throw error;
-      }
-      this.#sync(file.prepareSync(), mode);
+      this.#endSync(file, file.prepareSync(), mode);
       this.onSync(this.#handles.get(handle)!.name);
     },
+    beginDatasync: (handle, mode) => {
+      const file = this.#fileOf(handle);
+      // Later writes are not included.
+      const persist = file.prepareSync();
+      const isDue = this.scheduleSync(this.#handles.get(handle)!.name);
+      let hasEnded = false;
+      return () => {
+        if (hasEnded || !isDue()) return hasEnded;
+        this.#endSync(file, persist, mode);
+        hasEnded = true;
+        return true;
+      };
+    },
+    readAt: (handle, position, length) => this.#fileOf(handle).readAt(position, length),
     close: handle => {
       this.#handles.delete(handle);
     },
@@ -204,14 +221,17 @@ export class SimulatedDisk implements Disk {
     const { directory } = options;
     const name = path.join(directory, 'data.mdb');
     let tree = this.#names.get(name);
-    if (!(tree instanceof SimulatedTree)) {
+    if (!(tree instanceof SimulatedTree) || tree.isUninitialized) {
       if (options.mustExist === true) throw new StorageError(StorageErrorKind.Inconsistent, `${name} is missing`);
       this.space.requireSpace(directory, 0, 'file');
       this.#call();
       tree = new SimulatedTree();
       this.#change({ directory, remove: undefined, set: [name, tree] });
     }
-    if (this.isCorrupted) validate(tree, name);
+    const handle = this.files.open(name, false);
+    new MetaPages(this.files, handle).restore();
+    this.files.close(handle);
+    if (this.isCorrupted) validate(tree, tree.open(name), name);
     return new SimulatedEnvironment(this, tree, options);
   }
 
@@ -235,17 +255,11 @@ export class SimulatedDisk implements Disk {
     return [...this.#handles.values()].some(({ name }) => name === UNFINISHED_INDEX_SNAPSHOT);
   }
 
-  /** Persists a commit of an environment. */
+  /** Writes a commit of an environment. */
   commit(tree: SimulatedTree, root: TreeRoot): void {
     const isCut = this.#countCall();
-    if (isCut && this.#prng.nextBelow(2) === 0) throw new PowerCut('before a commit');
-    this.beginFlush()();
-    tree.previousRoot = tree.root;
-    tree.root = root;
-    if (isCut) throw new PowerCut('after a commit');
-    // LMDB syncs the data pages, and then the meta page.
-    this.onSync('data.mdb');
-    this.onSync('data.mdb');
+    tree.commit(root);
+    if (isCut) throw new PowerCut('in a commit');
   }
 
   /** Begins a flush of the drive's cache. Returns a function that ends it. Syncs in between stay in the cache. */
@@ -308,9 +322,7 @@ export class SimulatedDisk implements Disk {
     for (const change of this.#changes.splice(0).slice(0, through)) apply(this.#durableNames, change);
     this.#names.clear();
     for (const [name, content] of this.#durableNames) this.#names.set(name, content);
-    for (const content of new Set(this.#names.values())) {
-      if (content instanceof SimulatedFile) content.cutPower(this.#prng, this.mayTear);
-    }
+    for (const content of new Set(this.#names.values())) fileIn(content).cutPower(this.#prng, this.mayTear);
     this.abandon();
   }
 
@@ -318,7 +330,7 @@ export class SimulatedDisk implements Disk {
   fork(): SimulatedDisk {
     const fork = new SimulatedDisk(this.#prng);
     for (const [name, content] of this.#names) {
-      const copy = content instanceof SimulatedFile ? content.copy() : Object.assign(new SimulatedTree(), content);
+      const copy = content.copy();
       fork.#names.set(name, copy);
       fork.#durableNames.set(name, copy);
     }
@@ -336,19 +348,8 @@ export class SimulatedDisk implements Disk {
       content.flipBits(position, mask);
       return `${name}, byte ${position}`;
     }
-    let [left, at] = [this.#prng.nextBelow(Math.max(1, content.root.entries)), 0];
-    treeScan(content.root, new Uint8Array(0), new Uint8Array([0xff, 0xff]), (key, value) => {
-      left -= 1;
-      if (left >= 0 || value.length === 0) return true;
-      at = this.#prng.nextBelow(value.length);
-      const corrupted = value.slice();
-      corrupted[at]! ^= mask;
-      const writer = new TreeWriter(content.root);
-      writer.put(key, corrupted);
-      content.root = writer.finish();
-      return false;
-    });
-    return `${name}, byte ${at} of a value`;
+    damageValue(content, mask, this.#prng);
+    return `${name}, a value`;
   }
 
   /** Flips the bits of `mask` in one byte of a file. */
@@ -367,6 +368,16 @@ export class SimulatedDisk implements Disk {
     const [name, tree] = trees[this.#prng.nextBelow(trees.length)]!;
     damagePage(tree, damage, this.#prng);
     return name;
+  }
+
+  #endSync(file: SimulatedFile, persist: () => void, mode: SyncMode | undefined): void {
+    try {
+      this.#call();
+    } catch (error) {
+      if (!(error instanceof PowerCut)) file.failSync();
+      throw error;
+    }
+    this.#sync(persist, mode);
   }
 
   #sync(persist: () => void, mode: SyncMode = 'full'): void {
@@ -434,6 +445,10 @@ export class SimulatedDisk implements Disk {
     if (this.calls === this.#failAtCall) throw systemError('EIO', 'i/o error');
     return this.calls >= this.#cutAtCall;
   }
+}
+
+function fileIn(content: Content): SimulatedFile {
+  return content instanceof SimulatedFile ? content : content.file;
 }
 
 function apply(names: Map<string, Content>, { remove, set }: NameChange): void {

@@ -1,17 +1,26 @@
 /**
  * An in-memory environment with the same contract as LMDB's (member/store/disk.ts).
  *
- * Commits are atomic. LMDB's pages, locks and memory maps are covered by tests on real files.
+ * Its file models what a power cut does to LMDB's pages (data-file.ts). Locks and memory maps are covered by tests on real
+ * files.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
-import type { Environment, EnvironmentOptions, View, Visitor, Writer } from '../../member/store/disk.js';
-import type { Files } from '../../member/store/files.js';
-import { CommitSpace, RejectedWriteError, type SpacePolicy } from '../../member/store/space-policy.js';
+import { CommitSync, type EnvironmentDisk } from '../../member/store/commit-sync.js';
+import {
+  dataFileIn,
+  type Environment,
+  type EnvironmentOptions,
+  type View,
+  type Visitor,
+  type Writer,
+} from '../../member/store/disk.js';
+import { CommitSpace, RejectedWriteError } from '../../member/store/space-policy.js';
 import { asStorageError, StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
 import { isNoSpaceError } from '../../runtime/file-errors.js';
-import { checkReadable, type DamageableTree } from './page-damage.js';
-import { EMPTY_ROOT, type TreeRoot, TreeWriter, treeGet, treeLast, treeScan } from './tree.js';
+import type { SimulatedTree } from './data-file.js';
+import { checkReadable } from './page-damage.js';
+import { type TreeRoot, TreeWriter, treeGet, treeLast, treeScan } from './tree.js';
 
 const PAGE_BYTES = 4096;
 const FILLED_BYTES = PAGE_BYTES * 0.9;
@@ -21,28 +30,15 @@ const SLAB_BYTES = 64 << 10;
 /** V8 allocates small arrays cheaply on its heap; longer ones need an off-heap allocation. */
 const OWN_BYTES_MAX = 64;
 
-/** The persisted state of an environment. */
-export class SimulatedTree implements DamageableTree {
-  root: TreeRoot = EMPTY_ROOT;
-  /** The commit before the last one. */
-  previousRoot: TreeRoot = EMPTY_ROOT;
-  unreadable: DamageableTree['unreadable'];
-  /** The largest size that the environment has ever had. */
-  pages = 0;
-  /** The size of its file, including the blocks that were allocated in advance. */
-  fileBytes = 0;
-}
-
 /** The operations that an environment needs from the simulated disk that holds it. */
-interface BackingDisk {
-  readonly files: Files;
-  readonly space: SpacePolicy;
+interface BackingDisk extends EnvironmentDisk {
   requireBlocks(bytes: number, addedBytes: number): void;
   commit(tree: SimulatedTree, root: TreeRoot): void;
 }
 
 export class SimulatedEnvironment implements Environment {
   readonly directory: string;
+  readonly commitSync: CommitSync;
   readonly #what: EnvironmentOptions['what'];
   readonly #mapSizeBytes: number;
   readonly #disk: BackingDisk;
@@ -60,7 +56,8 @@ export class SimulatedEnvironment implements Environment {
     this.#disk = disk;
     this.#space = new CommitSpace(disk.space, this);
     this.#tree = tree;
-    this.#root = tree.root;
+    this.#root = tree.open(dataFileIn(directory));
+    this.commitSync = new CommitSync(disk, dataFileIn(directory), () => tree.pinLast());
   }
 
   get heldViews(): number {
@@ -68,7 +65,7 @@ export class SimulatedEnvironment implements Environment {
   }
 
   get failed(): boolean {
-    return this.#state === 'failed';
+    return this.#state === 'failed' || this.commitSync.failed;
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -105,7 +102,9 @@ export class SimulatedEnvironment implements Environment {
 
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals = 0): void {
     this.#check();
+    this.commitSync.beforeCommit();
     this.#space.commit(bytesEstimate, removals, () => this.#write(bytesEstimate, changes));
+    this.commitSync.afterCommit();
   }
 
   reserve(bytesEstimate: number, removals: number): void {
@@ -193,6 +192,7 @@ export class SimulatedEnvironment implements Environment {
   }
 
   close(): Promise<void> {
+    if (this.#state !== 'closed') this.commitSync.close();
     this.#state = 'closed';
     if (this.#views === 0) return Promise.resolve();
     return new Promise(resolve => {
@@ -201,7 +201,7 @@ export class SimulatedEnvironment implements Environment {
   }
 
   discard(): void {
-    this.#state = 'closed';
+    void this.close();
     const remove = () => this.#disk.files.remove(this.directory);
     if (this.#views === 0) remove();
     else this.#lastViewDone = remove;

@@ -8,7 +8,7 @@
  */
 import type { Prng } from '../../base/prng.js';
 
-const SECTOR_BYTES = 512;
+export const SECTOR_BYTES = 512;
 export const PAGE_BYTES = 4096;
 /** Longer writes are lost entirely in a power cut. They are zeros that extend a file. */
 const KEPT_BYTES_MAX = 32 << 10;
@@ -86,9 +86,14 @@ export class SimulatedFile {
 
   /** Returns a copy of the content. */
   read(): Uint8Array {
-    const whole = new Uint8Array(this.#length);
-    whole.set(this.#bytes.subarray(0, this.#length));
-    return whole;
+    return this.readAt(0, this.#length);
+  }
+
+  /** Returns a copy of a part of the content, with zeros after its end. */
+  readAt(position: number, length: number): Uint8Array {
+    const bytes = new Uint8Array(length);
+    bytes.set(this.#bytes.subarray(position, position + length));
+    return bytes;
   }
 
   /** Returns a fully synced file with the same content. */
@@ -132,9 +137,7 @@ export class SimulatedFile {
   }
 
   #page(page: number): Uint8Array {
-    const whole = new Uint8Array(PAGE_BYTES);
-    whole.set(this.#bytes.subarray(page * PAGE_BYTES, (page + 1) * PAGE_BYTES));
-    return whole;
+    return this.readAt(page * PAGE_BYTES, PAGE_BYTES);
   }
 
   /** Bytes beyond the allocated memory are implicitly zero. */

@@ -28,7 +28,7 @@ test('a recorded description is read back after the directory is reopened', () =
   directory.record(description);
   directory.close();
   const again = DataDirectory.open(join(base, 'data'), { ephemeral: false });
-  assert.deepEqual(again.describe(), { ...description, formatVersion: 2 });
+  assert.deepEqual(again.describe(), { ...description, formatVersion: 3 });
   again.close();
 });
 

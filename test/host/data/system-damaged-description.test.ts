@@ -95,7 +95,7 @@ test('no flipped bit in cluster.json changes the description, except to a newer 
     writeFileSync(join(dataDir, 'cluster.json'), flipped);
     assert.deepEqual(
       peekDescription(dataDir),
-      /"formatVersion": [3-9]/.test(String(flipped)) ? undefined : description,
+      /"formatVersion": [4-9]/.test(String(flipped)) ? undefined : description,
     );
   }
 });

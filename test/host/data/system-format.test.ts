@@ -42,7 +42,7 @@ function rewriteStamp(member: string, change: Partial<Stamp>): void {
   writeFileSync(file, encodeStamp({ ...(decodeStamp(readFileSync(file), file) as Stamp), ...change }));
 }
 
-test('a data directory of the first release opens with all data, and is migrated to format 2', async () => {
+test('a data directory of the first release opens with all data, and is migrated to format 3', async () => {
   for (let start = 1; start <= 2; start += 1) {
     await using cluster = await startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory }));
     const client = cluster.client();
@@ -63,15 +63,15 @@ test('a data directory of the first release opens with all data, and is migrated
     assert.equal((await client.role.get('reader')).length, 1);
     assert.ok(await client.auth.authenticate('alice', 'wonderland'));
   }
-  for (const name of ['m1', 'm2', 'm3']) assert.deepEqual(readdirSync(join(directory, name)), ['format-2']);
-  assert.equal(JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion, 2);
+  for (const name of ['m1', 'm2', 'm3']) assert.deepEqual(readdirSync(join(directory, name)), ['format-3']);
+  assert.equal(JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion, 3);
 });
 
 test("a migration keeps the user's files, and the folder still counts as a member's store", async () => {
   writeFileSync(join(directory, 'm1', 'notes.txt'), '');
   mkdirSync(join(directory, 'm1', 'lost+found'));
   await (await startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory }))).close();
-  assert.deepEqual(readdirSync(join(directory, 'm1')).sort(), ['format-2', 'lost+found', 'notes.txt']);
+  assert.deepEqual(readdirSync(join(directory, 'm1')).sort(), ['format-3', 'lost+found', 'notes.txt']);
   const opened = DataDirectory.open(directory, { ephemeral: false });
   try {
     assert.doesNotThrow(() => opened.checkMemberDirectory('m1'));
@@ -81,11 +81,11 @@ test("a migration keeps the user's files, and the folder still counts as a membe
 });
 
 test('a newer format in one member rejects the start before any member is written to', async () => {
-  rewriteStamp('m3', { formatVersion: 3 });
+  rewriteStamp('m3', { formatVersion: 4 });
   const before = readAllFiles();
   await assert.rejects(startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory })), {
     code: 'KVORUM_DATA_DIR_MISMATCH',
-    message: /m3 was written in format 3, newer than format 2 of this version: use the version that/,
+    message: /m3 was written in format 4, newer than format 3 of this version: use the version that/,
   });
   assert.deepEqual(readAllFiles(), before);
 });
@@ -100,12 +100,12 @@ test('the identity header of another member keeps only that member down', async 
 
 test('upgradeFormatVersion records the current format', () => {
   const file = join(directory, 'cluster.json');
-  writeFileSync(file, readFileSync(file, 'utf8').replace('"formatVersion": 2', '"formatVersion": 1'));
+  writeFileSync(file, readFileSync(file, 'utf8').replace('"formatVersion": 3', '"formatVersion": 1'));
   const opened = DataDirectory.open(directory, { ephemeral: false });
   const description = opened.describe();
   assert.equal(description?.formatVersion, 1);
   opened.upgradeFormatVersion();
-  assert.deepEqual(opened.describe(), { ...description, formatVersion: 2 });
+  assert.deepEqual(opened.describe(), { ...description, formatVersion: 3 });
   opened.close();
 });
 
@@ -181,7 +181,7 @@ test('kvorum-etcd migrates only its own member, and only when no reachable peer 
   await start().waitForLine('migrated data directory');
   await processes.end([0], 'SIGKILL');
   assert.deepEqual(
-    peers.map(({ name }) => readdirSync(join(directory, name)).includes('format-2')),
+    peers.map(({ name }) => readdirSync(join(directory, name)).includes('format-3')),
     [true, false, false],
   );
   assert.match(await start().waitForLine(/migrat(ing|ion) |pre-candidate/), /pre-candidate/);

@@ -142,6 +142,7 @@ function corruptStore(directory: string): void {
   value[value.length - CHECKSUM_BYTES - 1]! ^= 1;
   seal(value, recordSeed(mainOf(key), subOf(key)));
   environment.commit(value.length, writer => writer.put(key, value));
+  environment.commitSync.sync();
   void environment.close();
 }
 

@@ -138,3 +138,14 @@ test('an active CORRUPT alarm rejects every write until it is disarmed', async t
   assert.deepEqual((await call(client, 'Maintenance/Alarm', { action: 2, ...alarm })).alarms, [alarm]);
   assert.equal(typeof (await put()), 'object');
 });
+
+test('writes that are compacted at once fit in a small quota, also while the syncs are slow', async t => {
+  const cluster = await startTestCluster(t, { members: 1, dataDir: temporaryDirectory(t), quotaBackendBytes: 1 << 20 });
+  const client = cluster.client();
+  cluster.member('m1').disk({ delayMs: 10 });
+  for (let round = 0; round < 20; round += 1) {
+    const { revision } = await client.put('key', 'v'.repeat(100_000));
+    await client.compact(revision, { physical: true });
+  }
+  assert.ok((await client.status()).dbSizeBytes < 1 << 20);
+});

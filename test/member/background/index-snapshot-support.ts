@@ -84,6 +84,7 @@ export class MemberRun {
     for (let turn = 0; this.writer.turn(this.nowMs); turn += 1) {
       if (writes > 0) this.put(turn * writes, writes);
     }
+    this.member.state.store.commitSync.sync();
   }
 
   async close(): Promise<void> {

@@ -263,6 +263,7 @@ test('an index snapshot is written early at a high write rate', async t => {
   for (let round = 0; round < 4; round += 1) {
     run.putAtOnce(25_000);
     while (run.writer.turn(run.nowMs));
+    run.member.state.store.commitSync.sync();
     snapshotRevision.push(run.snapshotRevision);
   }
   assert.deepEqual(snapshotRevision, [undefined, 3, 3, 5]);
@@ -299,42 +300,32 @@ function openLarge(t: TestContext) {
   return { directory, run, previous: listSnapshotFiles(directory)[0]! };
 }
 
-test('a large index snapshot is synced after each mebibyte, and the previous one is removed in steps', async t => {
+test('a large index snapshot is synced after each mebibyte', async t => {
   const { directory, run, previous } = openLarge(t);
-  const { mock: syncs } = t.mock.method(lmdbDisk.files, 'datasync');
-  const sizes = [statSync(previous).size];
-  while (run.writer.turn(run.nowMs)) sizes.push(statSync(previous).size);
+  const { mock: syncs } = t.mock.method(lmdbDisk.files, 'beginDatasync', () => () => true);
+  run.turns();
   const [current, ...others] = listSnapshotFiles(directory);
   assert.deepEqual([current === previous, others, run.snapshotRevision], [false, [], 3]);
-  const steps = sizes.map((size, at) => size - (sizes[at + 1] ?? 0));
-  assert.ok(sizes[0]! > 3 * MEBIBYTE && Math.max(...steps) <= MEBIBYTE / 2, sizes.join());
   const bytesPerSync = statSync(current!).size / (syncs.callCount() + 1);
   assert.ok(bytesPerSync > 0.75 * MEBIBYTE && bytesPerSync < 1.25 * MEBIBYTE, `${bytesPerSync} bytes`);
   await run.close();
-  await assertSameAsRebuild(directory, 'after a removal in steps');
+  await assertSameAsRebuild(directory, 'after a second large snapshot');
 });
 
-for (const event of ['a stop', 'a crash', 'its deletion by the user'] as const) {
-  test(`a partly removed index snapshot is gone after ${event}`, async t => {
-    const { directory, run, previous } = openLarge(t);
-    while (run.snapshotRevision !== 3) assert.equal(run.writer.turn(run.nowMs), true);
-    assert.equal(listSnapshotFiles(directory).length, 2);
-    if (event === 'a stop') run.writer.close();
-    if (event === 'its deletion by the user') {
-      rmSync(previous);
-      run.turns();
-    }
-    await run.close();
-    assert.equal(listSnapshotFiles(directory).length, event === 'a crash' ? 2 : 1);
-    const { indexSnapshot, log } = await describeStartup(directory);
-    assert.deepEqual([indexSnapshot, log, listSnapshotFiles(directory).length], [3, [], 1]);
-  });
-}
+test('the previous index snapshot stays until the reference to the next one is durable', async t => {
+  const { directory, run, previous } = openLarge(t);
+  const { size } = statSync(previous);
+  while (run.writer.turn(run.nowMs));
+  assert.deepEqual([run.writer.turn(run.nowMs), run.snapshotRevision, statSync(previous).size], [false, 3, size]);
+  await Promise.all([run.member.log.abandon(), run.member.state.store.abandon()]);
+  const { indexSnapshot, log } = await describeStartup(directory);
+  assert.deepEqual([indexSnapshot, log, listSnapshotFiles(directory)], [2, [], [previous]]);
+});
 
 test('a failed sync of an index snapshot stops the member, unless the disk is full', async t => {
   const { directory, run, previous } = openLarge(t);
   let code = 'ENOSPC';
-  const { mock } = t.mock.method(lmdbDisk.files, 'datasync', () => {
+  const { mock } = t.mock.method(lmdbDisk.files, 'beginDatasync', () => () => {
     throw Object.assign(new Error(code), { code, syscall: 'fdatasync' });
   });
   while (run.writer.turn(run.nowMs));

@@ -266,8 +266,8 @@ describe('raft log', () => {
       } catch (error) {
         if (error instanceof AssertionError) throw error;
       }
-      disk.cutPower();
       if (!isCut) assert.equal(disk.files.read(normalize('/m1/wal-0'))?.length, 1 << 20);
+      disk.cutPower();
       const again = open();
       assert.deepEqual([contentOf(again), again.uncertainTerm], [described(written), 0], `cut after ${calls} calls`);
     }

@@ -53,6 +53,15 @@ export class SimulatedFiles implements Files {
     file.synced = file.written.slice();
   }
 
+  beginDatasync(handle: number): () => boolean {
+    this.datasync(handle);
+    return () => true;
+  }
+
+  readAt(handle: number, position: number, length: number): Uint8Array {
+    return resized(this.#fileOf(handle).written.subarray(position, position + length), length);
+  }
+
   close(handle: number): void {
     this.#handles.delete(handle);
   }

@@ -185,11 +185,11 @@ describe('WAL file', () => {
       assert.throws(() => readWalFile(files, FILE, { ...STAMP, ...stamp }), isRight);
     };
     assertRejects({ memberId: 5n }, 'otherMember', /wal-0 belongs to member a1, not to member 5/);
-    assertRejects({ formatVersion: 0 }, 'format', /wal-0 was written in format 2, newer than format 0/);
+    assertRejects({ formatVersion: 0 }, 'format', /wal-0 was written in format 3, newer than format 0/);
     assertRejects(
-      { formatVersion: 3 },
+      { formatVersion: 4 },
       'format',
-      /wal-0 was written in format 2 and belongs to a directory in format 3/,
+      /wal-0 was written in format 3 and belongs to a directory in format 4/,
     );
     const bytes = files.read(FILE) as Uint8Array;
     for (const at of [0, 4096]) {

@@ -30,7 +30,7 @@ test('checkStamp reports a newer format first, without interpreting the other fi
   const found = { clusterId: 1n, memberId: 2n, formatVersion: STAMP.formatVersion + 1 };
   assert.throws(
     () => checkStamp(STAMP, found, 'the directory'),
-    /the directory was written in format 3, newer than format 2/,
+    /the directory was written in format 4, newer than format 3/,
   );
   checkStamp(STAMP, { ...STAMP }, 'the directory');
 });

@@ -123,6 +123,7 @@ describe('state store', () => {
     assert.equal(store.getRecord(8, 0), undefined);
     store.setApplied(2, 1);
     store.commit();
+    store.commitSync.sync();
     assert.deepEqual(recordsOf(store), left);
     store.deleteRecord(3, 0, false);
     store.setApplied(3, 1);
@@ -175,7 +176,9 @@ describe('state store', () => {
     for (let index = 1; index <= 10; index += 1) apply(index);
     store.commit();
     for (let index = 11; index <= 15; index += 1) apply(index);
-    assert.deepEqual([store.appliedIndex, store.durableAppliedIndex], [15, 10]);
+    assert.deepEqual([store.appliedIndex, store.durableAppliedIndex], [15, 0]);
+    store.commitSync.sync();
+    assert.equal(store.durableAppliedIndex, 10);
     await store.close();
     store = openStore(directory);
     assert.deepEqual([store.appliedIndex, store.appliedTerm, text(store.get('meta', bytes('last')))], [10, 1, '10']);
@@ -255,11 +258,11 @@ describe('state store', () => {
     store.putRecord(2, 0, false, new Uint8Array(40 << 20));
     store.setApplied(1, 1);
     assert.throws(() => store.commit(), fails('mapFull', /do not fit/));
-    assert.equal(store.durableAppliedIndex, 0);
+    assert.equal(store.isDirty, true);
     store.deleteRecord(2, 0, false);
     store.putRecord(3, 0, false, new Uint8Array(1 << 20));
     store.commit();
-    assert.equal(store.durableAppliedIndex, 1);
+    assert.equal(store.isDirty, false);
     await store.close();
     assert.ok(mapSizeFor(2 ** 31) >= 2 ** 32);
     assert.ok(mapSizeFor(-1) >= 2 ** 38, 'without a quota');
@@ -337,6 +340,7 @@ describe('state store', () => {
     store.putRecord(2, 0, false, bytes('kept'));
     store.setApplied(1, 1);
     store.commit();
+    store.commitSync.sync();
     failing = true;
     store.putRecord(3, 0, false, bytes('lost'));
     store.setApplied(2, 1);
@@ -384,6 +388,7 @@ describe('state store', () => {
       const options = { what: 'state', directory, mapSizeBytes: MAP_SIZE_BYTES } as const;
       const environment = lmdbDisk.open(options);
       environment.commit(0, writer => writer.put(new Uint8Array([key, 0, 1]), bytes('alice')));
+      environment.commitSync.sync();
       await environment.close();
       assert.throws(() => openStore(directory), fails('format', new RegExp(`has a table ${key} that this version`)));
     }

@@ -4,8 +4,8 @@
  *
  *   semaphores  A process may hold ten System V semaphores (kern.sysv.semume). One more fails with EINVAL.
  *   syncs       A full sync, F_FULLFSYNC, takes LIKE_MACOS_SYNC_MS instead of its own time. A plain fsync, which kvorum
- *               calls through koffi, takes no time. Neither reaches the disk. Node's and LMDB's syncs are full ones,
- *               but succeed if that fails. A write with O_DSYNC counts as cached in the drive until the next full sync.
+ *               calls through koffi, takes no time. Neither reaches the disk. Node's syncs are full ones,
+ *               but succeed if that fails.
  *   ports       A TCP port that is held on the wildcard address can be bound on a specific one.
  *
  *   LIKE_MACOS_KEYS=N      ftok returns only N (at most 256) different keys, instead of 65,536 for each disk.
@@ -37,7 +37,7 @@ enum { SEMAPHORES_MAX = 10, TCP_LISTENING = 0x0A, F_FULLFSYNC = 51 };
 
 static long sync_ms, keys;
 static bool is_serial, forbids_semget, forbids_semctl;
-static atomic_long full_syncs, plain_syncs, cached_writes, held, refused, refusals_due;
+static atomic_long full_syncs, plain_syncs, held, refused, refusals_due;
 static atomic_long syncs_until_failure, sync_errno;
 
 __attribute__((constructor)) static void read_settings(void) {
@@ -52,7 +52,6 @@ __attribute__((constructor)) static void read_settings(void) {
 long like_macos_count(const char *name) {
   if (strcmp(name, "full syncs") == 0) return full_syncs;
   if (strcmp(name, "plain syncs") == 0) return plain_syncs;
-  if (strcmp(name, "cached writes") == 0) return cached_writes;
   if (strcmp(name, "syncs until failure") == 0) return syncs_until_failure;
   return strcmp(name, "refused semaphores") == 0 ? refused : -1;
 }
@@ -67,11 +66,6 @@ void like_macos_fail_sync(long nth, long code) {
 static int fail(int code) {
   errno = code;
   return -1;
-}
-
-ssize_t pwrite(int file, const void *bytes, size_t count, off_t offset) {
-  if (fcntl(file, F_GETFL) & O_DSYNC) cached_writes += 1;
-  return syscall(SYS_pwrite64, file, bytes, count, offset);
 }
 
 /* Queues a sync behind those of other threads, and returns the microseconds until its end. */
@@ -89,7 +83,6 @@ static long queue_sync(void) {
 static int full_sync(void) {
   if (--syncs_until_failure == 0) return fail(sync_errno);
   full_syncs += 1;
-  cached_writes = 0;
   usleep(is_serial ? queue_sync() : sync_ms * 1000);
   return 0;
 }
@@ -103,7 +96,7 @@ int fcntl(int file, int command, ...) {
   return syscall(SYS_fcntl, file, command, argument);
 }
 
-/* libuv and LMDB follow a failed full sync with weaker ones, which succeed. */
+/* libuv follows a failed full sync with weaker ones, which succeed. */
 int fdatasync(int file) {
   (void)file;
   full_sync();

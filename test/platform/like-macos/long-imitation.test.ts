@@ -66,7 +66,9 @@ testInImitation('a first start makes its batched syncs with the plain fsync', ru
   run('syncs', { LIKE_MACOS_SYNC_MS: '18' }),
 );
 
-testInImitation('a commit returns only after a full sync of its meta page', run => run('metaPage'));
+testInImitation('a sync in the background needs two flushes, uses those of the WAL, and reports their failure', run =>
+  run('backgroundSync'),
+);
 
 testInImitation('the members of a quorum share one flush for each put, and a paused follower blocks no put', run =>
   run('sharedFlush', { LIKE_MACOS_SYNC_MS: '40', LIKE_MACOS_SERIAL: '1' }),

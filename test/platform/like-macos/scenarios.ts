@@ -12,9 +12,8 @@ import { join } from 'node:path';
 import { Worker, workerData } from 'node:worker_threads';
 import koffi from 'koffi';
 import { type ClusterOptions, startCluster } from 'kvorum';
-import { open } from 'lmdb';
+import type { Disk, Environment } from '../../../src/member/store/disk.js';
 import { chooseDisk, lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
-import { LmdbEnvironment } from '../../../src/member/store/lmdb-environment.js';
 import { lockFileIn } from '../../../src/member/store/lock-file.js';
 import type { MemberBoot } from '../../../src/transport/control.js';
 import { SharedFlush } from '../../../src/transport/shared-flush.js';
@@ -28,12 +27,26 @@ const failSync = imitation.func('void like_macos_fail_sync(long nth, long code)'
 const KEY = Uint8Array.of(1);
 const END = Uint8Array.of(2);
 
-function openStore(directory: string, flush?: SharedFlush): LmdbEnvironment {
-  return LmdbEnvironment.open({ what: 'state', directory, mapSizeBytes: 1 << 26 }, lmdbDisk.space, true, flush);
+function openStore(directory: string, disk = lmdbDisk): Environment {
+  return disk.open({ what: 'state', directory, mapSizeBytes: 1 << 26 });
 }
 
-function put(store: LmdbEnvironment, value: number): void {
+function createSharingDisk(): Disk {
+  const boot = { settings: { durable: true }, sharedFlush: new SharedFlush().buffer } as MemberBoot;
+  return chooseDisk(boot, lmdbDisk.space, false);
+}
+
+function put(store: Environment, value: number): void {
   store.commit(0, writer => writer.put(KEY, Uint8Array.of(value)));
+}
+
+/** Calls `beforePoll` until the commits are durable. */
+async function syncInBackground({ commitSync }: Environment, beforePoll = () => {}): Promise<void> {
+  await eventually(() => {
+    beforePoll();
+    commitSync.advance();
+    return commitSync.isDurable;
+  });
 }
 
 /** Writes to durable clusters at the same time. A member that fails logs an error. */
@@ -98,7 +111,10 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
       return result;
     };
     const store = refused(() => openStore(directory));
-    // A commit that follows a view makes the next read begin a new transaction.
+    // A commit that follows a pin or a view makes the next read begin a new transaction.
+    put(store, 0);
+    refused(() => store.commitSync.sync());
+    put(store, 0);
     const views = [refused(() => store.holdView())];
     const reads = [
       () => store.get(KEY),
@@ -138,7 +154,9 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
   },
 
   async killed(directory) {
-    put(openStore(directory), 7);
+    const store = openStore(directory);
+    put(store, 7);
+    store.commitSync.sync();
     process.kill(process.pid, 'SIGKILL');
   },
 
@@ -164,17 +182,26 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
     assert.equal(count('plain syncs'), 3 * 8);
   },
 
-  async metaPage(directory) {
-    const plain = open({ path: join(directory, 'plain'), noSubdir: false, overlappingSync: false });
-    plain.putSync('k', 'v');
-    assert.equal(count('cached writes'), 1, "LMDB alone leaves its meta page in the drive's cache");
-    await plain.close();
-    for (const flush of [undefined, new SharedFlush()]) {
-      const store = openStore(directory, flush);
-      put(store, 1);
-      assert.equal(count('cached writes'), 0);
-      await store.close();
-    }
+  async backgroundSync(directory) {
+    const disk = createSharingDisk();
+    const store = openStore(directory, disk);
+    const wal = disk.files.open(`${directory}.wal`, true);
+    put(store, 1);
+    const before = count('full syncs');
+    await syncInBackground(store);
+    assert.equal(count('full syncs'), before + 2);
+    let walSyncs = 0;
+    put(store, 2);
+    await syncInBackground(store, () => {
+      disk.files.datasync(wal);
+      walSyncs += 1;
+    });
+    assert.equal(count('full syncs'), before + 2 + walSyncs);
+    put(store, 3);
+    failSync(2, constants.errno.EIO);
+    await assert.rejects(syncInBackground(store), { kind: 'io' });
+    assert.deepEqual([store.failed, store.commitSync.isDurable], [true, false]);
+    await store.close();
   },
 
   async sharedFlush(dataDir) {
@@ -199,11 +226,7 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
   },
 
   async failedFlush(directory) {
-    const { files } = chooseDisk(
-      { settings: { durable: true }, sharedFlush: new SharedFlush().buffer } as MemberBoot,
-      lmdbDisk.space,
-      false,
-    );
+    const { files } = createSharingDisk();
     const handle = files.open(`${directory}.file`, true);
     failSync(1, constants.errno.EIO);
     assert.throws(() => files.datasync(handle), { code: 'EIO' });
@@ -247,10 +270,11 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
     mkdirSync(directory);
     const store = openStore(directory);
     for (const code of ['ENOTSUP', 'ENOTTY', 'EINVAL', 'EINTR'] as const) {
-      // LMDB makes the first sync of a commit, and kvorum the second.
       for (const nth of [1, 2]) {
-        failSync(nth, constants.errno[code]);
         put(store, nth);
+        failSync(nth, constants.errno[code]);
+        if (nth === 1) store.commitSync.sync();
+        else await syncInBackground(store);
         assert.ok(count('syncs until failure') <= 0);
       }
     }

@@ -1,9 +1,12 @@
 /**
- * Migrates a member's files from format 1 to format 2. The formats differ in the stamp, and in the length from which a
- * key of a small table is hashed (store/tables.ts).
+ * Rewrites a member's files in the current format. Besides the stamp, the older formats differ in this:
  *
- * The old state is only read, because any change to a tree with long keys can fail (store/page-split.ts). The new log
- * begins after the state's applied index, as after a snapshot. The index snapshot is left out; the start rebuilds it.
+ *     format 1           a key of a small table is hashed only from a greater length (store/tables.ts)
+ *     formats 1 and 2    LMDB synced each commit, so a data file has no durable meta (store/durable-meta.ts)
+ *
+ * The old environments are only read. A commit would add a durable meta, which their release does not keep current, and
+ * any change to a tree with long keys can fail (store/page-split.ts). The new log begins after the state's applied index,
+ * as after a snapshot. The index snapshot is left out; the start rebuilds it.
  */
 import { copyLog } from './log/copy-log.js';
 import { RaftLog } from './log/raft-log.js';
@@ -18,35 +21,45 @@ import { TABLES } from './store/tables.js';
 /** A commit needs twice its size of free space, which must fit into the margin of host/data/migration-space.ts. */
 const COMMIT_BYTES_MAX = 2 << 20;
 
-/** Writes the member's files in `from` to `to`, as a Migration does. */
-export function migrateToFormat2(disk: Disk, from: string, to: string, oldStamp: Stamp): void {
-  const stamp = { ...oldStamp, formatVersion: 2 };
-  const oldLog = RaftLog.open({ disk, directory: from, stamp: oldStamp });
+interface MemberFiles {
+  readonly directory: string;
+  readonly stamp: Stamp;
+}
+
+/** Writes the files of `from` to the empty directory of `to`, where they are on disk on return. Throws StorageError. */
+export function rewriteMember(disk: Disk, from: MemberFiles, to: MemberFiles): void {
+  const oldLog = RaftLog.open({ ...from, disk, isReadOnly: true });
   let log: RaftLog | undefined;
   let oldState: StateStore | undefined;
   try {
-    log = RaftLog.open({ disk, directory: to, stamp });
+    log = RaftLog.open({ ...to, disk });
     if (!oldLog.bootstrapped) return;
-    oldState = StateStore.open({
-      disk,
-      directory: stateDirectory(from, oldLog.stateGeneration),
-      stamp: oldStamp,
-      mustExist: oldLog.firstIndex() > 1,
-      mapSizeBytes: mapSizeFor(0),
-    });
-    const { appliedIndex, appliedTerm } = oldState;
-    oldLog.reconcile(appliedIndex, appliedTerm);
+    oldState = openState(disk, from, oldLog);
+    const appliedIndex = oldState?.appliedIndex ?? 0;
+    oldLog.reconcile(appliedIndex, oldState?.appliedTerm ?? 0);
     const generation = log.stateGeneration + 1;
-    rewriteState(disk, oldState, stateDirectory(to, generation), stamp);
+    if (oldState !== undefined) rewriteState(disk, oldState, stateDirectory(to.directory, generation), to.stamp);
     log.installSnapshot(oldLog.metadataAt(appliedIndex), generation);
     copyLog(oldLog, log, oldLog.initialState().hardState);
     if (oldLog.uncertainTerm > 0) log.setUncertainTerm(oldLog.uncertainTerm);
   } finally {
     // Every write was durable, so the files only have to be closed.
-    void oldState?.close();
+    void oldState?.abandon();
     void log?.abandon();
     void oldLog.abandon();
   }
+}
+
+/** Returns undefined if the state was never created, and the log still has every entry. */
+function openState(disk: Disk, from: MemberFiles, log: RaftLog): StateStore | undefined {
+  const directory = stateDirectory(from.directory, log.stateGeneration);
+  const options = { directory, mustExist: log.firstIndex() > 1, mapSizeBytes: mapSizeFor(0) };
+  const environment = disk.open({ ...options, what: 'state' });
+  if (environment.entries() > 0 || options.mustExist) {
+    return StateStore.open({ ...options, disk, stamp: from.stamp, environment });
+  }
+  void environment.close();
+  return undefined;
 }
 
 function rewriteState(disk: Disk, source: StateStore, directory: string, stamp: Stamp): void {
@@ -54,7 +67,10 @@ function rewriteState(disk: Disk, source: StateStore, directory: string, stamp: 
   const environment = disk.open({ what: 'state', directory, mapSizeBytes, pageBytes: source.pageBytes() });
   const target = StateStore.open({ disk, directory, stamp, mapSizeBytes, environment });
   const commitIfLarge = (): void => {
-    if (target.pendingBytes >= COMMIT_BYTES_MAX) target.commit();
+    if (target.pendingBytes < COMMIT_BYTES_MAX) return;
+    target.commit();
+    // LMDB reuses no page until then.
+    target.commitSync.sync();
   };
   const copyRecord = (main: number, sub: number, tombstone: boolean, value: Uint8Array): void =>
     target.putRecord(main, sub, tombstone, value);
