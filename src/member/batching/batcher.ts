@@ -6,11 +6,13 @@
  *     non-quorum follower with clients       deferred-append.ts
  *
  * On a slow disk (log/sync-timer.ts), every write counts as part of a burst, the delays grow with the fsync time, and no
- * follower is on standby.
+ * follower is on standby. If the members share the flushes of that disk, no follower defers its write either: it would need
+ * a flush of its own later.
  */
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
 import { isAcceptance } from '../raft/outbox.js';
+import { majority } from '../raft/quorum.js';
 import { type Message, type Ready, Role } from '../raft/types.js';
 import { BurstDetector } from './burst-detector.js';
 import { CommitTimer } from './commit-timer.js';
@@ -30,6 +32,8 @@ export class Batcher {
   readonly #heldAcks: Message[] = [];
   /** How much longer the proposals of the current turn may be delayed. */
   #delayMs = 0;
+  /** The end of the leader's log before its previous write. */
+  #earlierIndex = 0;
 
   /** `send` sends an acknowledgement that was deferred. */
   constructor(open: OpenMember, peers: PeerLinks, turn: TurnKind, send: (message: Message) => void) {
@@ -54,6 +58,18 @@ export class Batcher {
     return true;
   }
 
+  /** Tells a disk that shares its flushes how many members will sync the batch that the leader is about to send. */
+  announce(): void {
+    const { disk, log, raft } = this.#open;
+    if (disk.announceAppends === undefined) return;
+    // A follower that lacks the batch before the previous one is down or slow, and must not delay the others.
+    const current = this.#sharesSlowFlush
+      ? raft.status.progress.filter(({ match }) => match >= this.#earlierIndex)
+      : [];
+    this.#earlierIndex = log.lastIndex();
+    disk.announceAppends(Math.max(current.length, majority(raft.confState.voters.length)));
+  }
+
   /**
    * Holds the acknowledgements of a persisted Ready for one turn. Returns false if the caller must send them.
    *
@@ -75,7 +91,7 @@ export class Batcher {
   /** Defers the write of a Ready and its acknowledgement. Returns false if the caller must persist it. */
   tryDefer(ready: Ready, nowMs: number): boolean {
     const { log, raft } = this.#open;
-    if (raft.role !== Role.Follower) return false;
+    if (raft.role !== Role.Follower || this.#sharesSlowFlush) return false;
     this.#commitTimer.update(ready.entries.at(-1)?.index ?? log.lastIndex(), raft.committedIndex, nowMs);
     // A follower on standby already writes in batches.
     if (!this.isOutsideQuorum || this.standby.isLagging) return false;
@@ -106,6 +122,10 @@ export class Batcher {
     if (this.standby.endTurn(nowMs, hasWaiters) || this.#heldAcks.length > 0) return 0;
     const dueMs = Math.min(this.#deferred.dueMs, this.standby.dueMs);
     return Math.min(this.#delayMs > 0 ? this.#delayMs : Number.POSITIVE_INFINITY, Math.max(0, dueMs - nowMs));
+  }
+
+  get #sharesSlowFlush(): boolean {
+    return this.#open.disk.announceAppends !== undefined && this.#open.syncTimer.isSlow;
   }
 
   get #isInBurst(): boolean {

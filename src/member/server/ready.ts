@@ -3,7 +3,6 @@ import { Cell } from '../../transport/control.js';
 import { LogSummary } from '../../transport/log-summary.js';
 import { Batcher } from '../batching/batcher.js';
 import type { OpenMember } from '../open.js';
-import { majority } from '../raft/quorum.js';
 import { type Entry, EntryType, type Message, MessageType, type Ready, Role, totalEntryBytes } from '../raft/types.js';
 import { WEIGHT_PER_TURN } from '../turn-limits.js';
 import type { CommittedEntries } from './committed.js';
@@ -62,14 +61,14 @@ export class ReadyProcessor {
   /** Returns the number of committed entries that it has applied. */
   #process(ready: Ready, nowMs: number): number {
     const { host, peers, proposals, reads, scheduler } = this.#services;
-    const { disk, raft } = this.#open;
+    const { raft } = this.#open;
     storeUncertainTerm(this.#open, host);
     if (ready.softState !== undefined) {
       scheduler.scheduleBackground();
       if (ready.softState.role !== Role.Leader) this.#snapshots.sender.abandon();
       this.#leadership.changed(ready.softState);
     }
-    if (ready.entries.length > 0 && raft.isLeader) disk.announceAppends?.(majority(raft.confState.voters.length));
+    if (ready.entries.length > 0 && raft.isLeader) this.batcher.announce();
     if (ready.sendNow.length > 0) this.#send(ready.sendNow, ready);
     // Flushed first, so that the peers write to their disks at the same time as this member, and no held
     // acknowledgement waits for a second fsync. With nothing to write, the responses to clients go first.
