@@ -33,6 +33,7 @@ const source = join(packageRoot, 'test/platform/like-macos/like-macos.c');
 await readOutput('gcc', ['-O2', '-shared', '-fPIC', '-o', likeMacos, source]);
 const disks: Disk[] = [
   { name: '4 ms more', delay: '4ms' },
+  { name: '20 ms more', delay: '20ms' },
   { name: '18 ms, one at a time', env: { LD_PRELOAD: likeMacos, LIKE_MACOS_SYNC_MS: '18', LIKE_MACOS_SERIAL: '1' } },
 ];
 

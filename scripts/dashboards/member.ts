@@ -106,9 +106,14 @@ export const MEMBER_DETAILS: DashboardSource = {
         }),
       ],
       [
-        chart('Backend commit, p99', 's', 'The store commits in the background; no write waits for it.', {
-          p99: quantile(0.99, 'etcd_disk_backend_commit_duration_seconds'),
-        }),
+        chart(
+          'Backend commit, p99',
+          's',
+          'The time to write a commit of the store. Its fsync follows in the background.',
+          {
+            p99: quantile(0.99, 'etcd_disk_backend_commit_duration_seconds'),
+          },
+        ),
         chart(
           'WAL write without fsync, p99',
           's',

@@ -40,7 +40,7 @@ const CLOSED_LOOP = { saturated: 0.8, others: BUSY_CPU_FRACTION };
 const CONTENDED_CPU_FRACTION = 0.8;
 /** Pauses in this share of the periods delay enough writes to decide the p99. */
 const THROTTLED_FRACTION = 0.05;
-/** The p99 of writes under load, in fsyncs: each hop between members may wait for an fsync or a commit of the store. */
+/** The p99 of writes under load, in fsyncs: each hop between members may wait for an fsync of another batch. */
 const FSYNCS_AT_P99 = 10;
 /** A follower's write needs two round trips, and a round trip may be twice as long as its lower bound. */
 const ROUND_TRIP_BOUNDS_PER_WRITE = 4;

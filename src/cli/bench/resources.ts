@@ -16,13 +16,13 @@ export interface Resources {
   readonly machineLoad?: number | undefined;
   /** The mean duration of the WAL's fsync, on the member where it was highest. */
   readonly meanFsyncMs?: number | undefined;
-  /** A lower bound of the longest fsync of a WAL or commit of a store. */
+  /** A lower bound of the longest fsync of a WAL. */
   readonly longestSyncMs?: number | undefined;
   /** The highest fraction of the time in which a main thread of kvorum was busy. */
   readonly mainThread?: number | undefined;
-  /** The same for the thread of a member, without its fsyncs and commits. */
+  /** The same for the thread of a member, without its fsyncs. */
   readonly memberThread?: number | undefined;
-  /** The highest fraction of the time that a member spent in fsyncs of its WAL and commits of its store. */
+  /** The highest fraction of the time that a member spent in fsyncs of its WAL. */
   readonly memberSyncs?: number | undefined;
   /** A lower bound of all round-trip times between two members, on the link where it was highest. */
   readonly roundTripMs?: number | undefined;
@@ -43,7 +43,6 @@ export interface Usage {
 }
 
 const FSYNC = 'etcd_disk_wal_fsync_duration_seconds';
-const COMMIT = 'etcd_disk_backend_commit_duration_seconds';
 const BUSY = 'kvorum_thread_busy_seconds_total';
 const MIN_ROUND_TRIPS = 2;
 const ROUND_TRIP_BUCKET = /^etcd_network_peer_round_trip_time_seconds_bucket\{(To="\w+"),le="([\d.e-]+)"\}$/;
@@ -86,14 +85,10 @@ export function toResources(before: Usage, after: Usage): Resources {
     otherLoad: knowsOwn ? calculateOtherLoad(first, last) : undefined,
     machineLoad: calculateMachineLoad(first, last),
     meanFsyncMs: findHighest(of => (1_000 * of(`${FSYNC}_sum`)) / of(`${FSYNC}_count`)),
-    longestSyncMs: findHighest(
-      (_, all) => 1_000 * Math.max(findExceededBound(all, FSYNC), findExceededBound(all, COMMIT)),
-    ),
+    longestSyncMs: findHighest((_, all) => 1_000 * findExceededBound(all, FSYNC)),
     mainThread: findHighest(of => of(`${BUSY}{thread="main"}`) / seconds),
-    memberThread: findHighest(
-      of => (of(`${BUSY}{thread="member"}`) - of(`${FSYNC}_sum`) - of(`${COMMIT}_sum`)) / seconds,
-    ),
-    memberSyncs: findHighest(of => (of(`${FSYNC}_sum`) + of(`${COMMIT}_sum`)) / seconds),
+    memberThread: findHighest(of => (of(`${BUSY}{thread="member"}`) - of(`${FSYNC}_sum`)) / seconds),
+    memberSyncs: findHighest(of => of(`${FSYNC}_sum`) / seconds),
     roundTripMs: findHighest((_, all) => 1_000 * findRoundTripBound(all)),
     cpuQuota: after.quota?.cpus,
     throttled: before.quota && after.quota && calculateThrottling(before.quota, after.quota),

@@ -148,7 +148,6 @@ test('a warm-up is a cause if it is missing, has served too few requests, or has
 /** Returns the metrics of a member whose fsyncs took 1 ms each, except for `slow` ones of 100 ms. */
 function createMetrics(fast: number, slow: number, busySeconds: number) {
   const name = 'etcd_disk_wal_fsync_duration_seconds';
-  const commit = 'etcd_disk_backend_commit_duration_seconds';
   const samples = {
     [`${name}_bucket{le="0.001"}`]: fast,
     [`${name}_bucket{le="0.064"}`]: fast,
@@ -156,8 +155,6 @@ function createMetrics(fast: number, slow: number, busySeconds: number) {
     [`${name}_bucket{le="+Inf"}`]: fast + slow,
     [`${name}_sum`]: (fast + 100 * slow) / 1_000,
     [`${name}_count`]: fast + slow,
-    [`${commit}_sum`]: 0,
-    [`${commit}_count`]: 0,
     'kvorum_thread_busy_seconds_total{thread="main"}': busySeconds / 2,
     'kvorum_thread_busy_seconds_total{thread="member"}': busySeconds,
   };
