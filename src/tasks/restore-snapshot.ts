@@ -139,7 +139,7 @@ async function importInto(
     }
   } finally {
     // A failed sync must fail the restore, because a later one can succeed although pages are lost.
-    await Promise.all([syncing, data.close()]);
+    await Promise.resolve(syncing).finally(() => data.close());
   }
 }
 
