@@ -38,6 +38,9 @@ import { SimulatedMember } from './member.js';
 import { VirtualTime } from './time.js';
 import { Trace } from './trace.js';
 
+/** A slow disk is healed after seconds, so a turn with many calls must not stay blocked for minutes. */
+const TURN_DISK_MS_MAX = 30_000;
+
 /** Limits whose small values make rare code paths common. */
 export interface SimulatedLimits extends MemberLimits {
   /** The capacity of every ring; default 64 KiB. */
@@ -393,7 +396,7 @@ export class SimulatedCluster {
       return;
     }
     const calls = member.disk.calls - callsBefore;
-    const diskMs = calls * this.#durations.nextFloat() * member.diskCallMs;
+    const diskMs = Math.min(calls * this.#durations.nextFloat() * member.diskCallMs, TURN_DISK_MS_MAX);
     const syncedMs = Math.max(nowMs, member.syncingUntilMs);
     member.busyMs = Math.max(member.busyMs, syncedMs + 0.01 + this.#durations.nextFloat() / 10 + diskMs);
     member.wakeMs = sleepMs > 0 ? Math.min(syncedMs + sleepMs, ticker.dueMs) : member.busyMs;

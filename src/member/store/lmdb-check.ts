@@ -41,8 +41,8 @@ const READ_BYTES_MAX = 256 << 10;
 const LEAKED_PAGES_MAX = 4096;
 
 /**
- * Throws StorageError `corrupt` if LMDB cannot safely open and use `file`, once `durableMeta` is restored. Nothing may write
- * to the file meanwhile.
+ * Throws StorageError `corrupt` if LMDB cannot safely open and use `file`, once `durableMeta` is restored. Nothing may
+ * write to the file meanwhile.
  */
 export function checkLmdbFile(file: string, durableMeta?: Uint8Array): void {
   const descriptor = openSync(file, 'r');
