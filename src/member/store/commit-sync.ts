@@ -119,7 +119,7 @@ export class CommitSync {
     this.#failOnError(() => {
       const commit = this.#pinLast();
       try {
-        this.#disk.files.datasync(this.#handle);
+        this.#syncFile();
         this.#writeDurableMeta(commit.meta);
       } catch (error) {
         commit.unpin();
@@ -168,6 +168,7 @@ export class CommitSync {
   /** Closes the file without a sync. The commits that are not durable are lost, as in a crash. */
   close(): void {
     this.#unpinAll();
+    // A later sync() must not use the closed handles.
     this.#commits = this.#durable.number;
     this.#syncing = undefined;
     this.#disk.files.close(this.#handle);
@@ -198,8 +199,13 @@ export class CommitSync {
 
   #writeDurableMeta(meta: Uint8Array): void {
     this.#writeCopy(0, meta);
-    this.#disk.files.datasync(this.#handle);
+    this.#syncFile();
     this.#writeCopy(1, meta);
+  }
+
+  #syncFile(): void {
+    // Without syncs, the steps run in each commit, which must not wait for an injected delay.
+    if (this.#disk.durable) this.#disk.files.datasync(this.#handle);
   }
 
   #writeCopy(page: 0 | 1, meta: Uint8Array): void {

@@ -5,10 +5,12 @@ import { syncBuiltinESMExports } from 'node:module';
 import * as path from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { AssertionError } from '../../../src/base/assert.js';
+import { faultyDisk } from '../../../src/member/store/faulty-disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { mapSizeFor } from '../../../src/member/store/sizes.js';
 import { StateStore, type StateStoreOptions, type Table } from '../../../src/member/store/state-store.js';
 import { StorageError, type StorageErrorKind } from '../../../src/member/store/storage-error.js';
+import { DiskFaultCells } from '../../../src/transport/disk-faults.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { watchedDisk } from '../../support/watched-disk.js';
 import { STAMP } from '../log/support.js';
@@ -464,4 +466,14 @@ test('the reported size includes the buffered records, and never exceeds the fil
     assert.ok(store.sizeBytes() >= sizeBytes, `values of ${valueBytes} bytes`);
     assert.equal(store.reportSizes().sizeBytes, store.sizeBytes());
   }
+});
+
+test('on a disk without syncs, a commit counts as durable at once, and meets no injected fault', async t => {
+  const faults = new DiskFaultCells();
+  faults.set({ failNextSync: true });
+  const store = openStore(temporaryDirectory(t), { disk: faultyDisk(lmdbDiskUnsynced, faults) });
+  store.setApplied(1, 1);
+  store.commit();
+  assert.deepEqual([store.durableAppliedIndex, faults.failsNextSync], [1, true]);
+  await store.close();
 });
