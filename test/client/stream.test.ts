@@ -38,7 +38,9 @@ test('pages grow until they have 4 MiB or 10,000 keys', async () => {
 test('stream falls back to pagination if a proxy resets the RangeStream call', async t => {
   const reset: Handler = stream => stream.close(constants.NGHTTP2_INTERNAL_ERROR);
   const page = respondWith(encode('etcdserverpb.RangeResponse', { kvs: [{ key: Buffer.from('a') }] }));
-  using client = connect({ endpoints: `127.0.0.1:${await serve(t, reset, page)}`, connectTimeoutMs: HANG_TIMEOUT_MS });
+  // If the reset is late, a health check precedes the page. That is a Range request too.
+  const port = await serve(t, reset, page, page);
+  using client = connect({ endpoints: `127.0.0.1:${port}`, connectTimeoutMs: HANG_TIMEOUT_MS });
   assert.equal((await client.stream({ prefix: '' }).next()).value?.key, 'a');
 });
 
