@@ -24,10 +24,12 @@ const SEED = 0;
 export class MetaPages {
   readonly #files: Files;
   readonly #handle: number;
+  readonly #pageBytes: number;
 
   constructor(files: Files, handle: number) {
     this.#files = files;
     this.#handle = handle;
+    this.#pageBytes = viewOf(files.readAt(handle, META_OFFSET.freeList, 4)).getUint32(0, true);
   }
 
   /** Returns the meta of LMDB's last commit. */
@@ -38,7 +40,7 @@ export class MetaPages {
   /** Returns the intact copies of the durable meta, of which there are at most two. */
   readCopies(): Uint8Array[] {
     // The file was never initialized, or it is damaged, which the validation reports.
-    if (!PAGE_SIZES.includes(this.#readPageBytes())) return [];
+    if (!PAGE_SIZES.includes(this.#pageBytes)) return [];
     const sealed = [0, 1].map(page => this.#read(page, COPY_START, META_BYTES + CHECKSUM_BYTES));
     return sealed.flatMap(copy => verifiedValue(copy, SEED) ?? []);
   }
@@ -72,16 +74,12 @@ export class MetaPages {
     this.#write(1 - page, META_START, previous);
   }
 
-  #readPageBytes(): number {
-    return viewOf(this.#files.readAt(this.#handle, META_OFFSET.freeList, 4)).getUint32(0, true);
-  }
-
   #read(page: number, offset: number, length: number): Uint8Array {
-    return this.#files.readAt(this.#handle, page * this.#readPageBytes() + offset, length);
+    return this.#files.readAt(this.#handle, page * this.#pageBytes + offset, length);
   }
 
   #write(page: number, offset: number, bytes: Uint8Array): void {
-    writeFully(this.#files, this.#handle, bytes, bytes.length, page * this.#readPageBytes() + offset);
+    writeFully(this.#files, this.#handle, bytes, bytes.length, page * this.#pageBytes + offset);
   }
 }
 
