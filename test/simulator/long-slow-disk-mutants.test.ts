@@ -46,7 +46,7 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
     file: 'batching/group-commit-delay',
     from: '>= PROPOSED_WEIGHT_PER_TURN',
     to: '< 0',
-    scenario: 'clients whose values fill a batch keep the disk busy',
+    scenario: 'the leader does not linger when the queued writes fill a batch',
   },
   'watch events wait for the next fsync': {
     file: 'server/ready',

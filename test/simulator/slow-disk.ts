@@ -59,6 +59,12 @@ export const SCENARIOS = {
   'clients whose values fill a batch keep the disk busy': () =>
     checkMean(6.5, { clients: 12, pauseMs: [8, 9], valueBytes: 400 << 10, limits: { ringBytes: 16 << 20 } }, {}),
 
+  'the leader does not linger when the queued writes fill a batch': () => {
+    // In small WAL files, the waits for a new file would hide those of the linger.
+    const limits = { ringBytes: 16 << 20, walFileBytes: 64 << 20 };
+    checkMean(6.6, { clients: 20, pauseMs: [8, 9], valueBytes: 400 << 10, limits }, {});
+  },
+
   'a leadership transfer does not wait for deferred writes': () => {
     const waits = forEachFollower((fixture, at) => {
       const target = fixture.followers[at]!;
