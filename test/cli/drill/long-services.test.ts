@@ -48,7 +48,8 @@ test("drills of a service on Go's client", CONCURRENT, async t => {
   await testService(t, ['--', join(cwd, 'service')], GO_REASONS);
 });
 
-test("drills of the examples on kvorum's client", { concurrency: true }, async t => {
+// With more starts at once, a slow machine stalls a service for so long that its drill takes its start to be over.
+test("drills of the examples on kvorum's client", { concurrency: 4 }, async t => {
   const example = (...path: string[]): string[] => [process.execPath, join(packageRoot, 'examples', ...path)];
   const elections = ['correct', 'buggy'].map(variant =>
     t.test(`the probe counts the leaders of two ${variant} replicas`, needsPosix('uses sh'), async () => {
