@@ -40,6 +40,18 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     recognizes: isEqualExceptForTies,
   },
   {
+    name: 'watch ID -1',
+    reason: 'etcd delays the responses of a watch until it has sent `created`, except for the ID of progress responses',
+    documentedAs: 'A watch with the ID -1',
+    recognizes: ({ method, etcd: { response: theirs }, kvorum: { response: ours } }) =>
+      method === 'Watch' &&
+      theirs?.watch_id === -1n &&
+      theirs.created !== true &&
+      ours?.watch_id === -1n &&
+      ours.created === true &&
+      ours.canceled !== true,
+  },
+  {
     name: 'RangeStream with a sort target',
     reason: 'etcd sorts each chunk by itself and continues after its last key, so it repeats, omits or miscounts keys',
     documentedAs: 'RangeStream with a sort target',
