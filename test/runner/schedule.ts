@@ -34,6 +34,7 @@ export const CPU_BOUND = [
   'key-file/system-random-ambiguous-text',
   'key-file/system-random-format',
   'kubernetes/long-load',
+  'platform/like-macos',
   'snapshot/system-random-converters',
   'crash/long-faulty-disk',
   'crash/long-first-starts',

@@ -8,9 +8,11 @@
  *               but succeed if that fails.
  *   ports       A TCP port that is held on the wildcard address can be bound on a specific one.
  *
- *   LIKE_MACOS_KEYS=N      ftok returns only N (at most 256) different keys, instead of 65,536 for each disk.
- *   LIKE_MACOS_SERIAL=1    The full syncs of a process run one at a time, as the flushes of a single drive may.
- *   LIKE_MACOS_FORBID=F    The function F, semget or semctl, fails with EPERM, as in a sandbox.
+ *   LIKE_MACOS_KEYS=N        ftok returns only N (at most 256) different keys, instead of 65,536 for each disk.
+ *   LIKE_MACOS_SEMAPHORES=N  The process may hold only N semaphores.
+ *   LIKE_MACOS_WRITER_MS=N   A write transaction holds its semaphore N ms longer, as a large one does.
+ *   LIKE_MACOS_SERIAL=1      The full syncs of a process run one at a time, as the flushes of a single drive may.
+ *   LIKE_MACOS_FORBID=F      The function F, semget or semctl, fails with EPERM, as in a sandbox.
  *
  * A program reads the counters with like_macos_count(). After like_macos_refuse(N), the next N semaphores are refused,
  * as if other threads held them all. After like_macos_fail_sync(N, ERRNO), the Nth full sync from now on fails.
@@ -33,9 +35,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SEMAPHORES_MAX = 10, TCP_LISTENING = 0x0A, F_FULLFSYNC = 51 };
+enum { WRITER_SEMAPHORE = 1, TCP_LISTENING = 0x0A, F_FULLFSYNC = 51 };
 
-static long sync_ms, keys;
+static long sync_ms, keys, semaphores_max, writer_ms;
 static bool is_serial, forbids_semget, forbids_semctl;
 static atomic_long full_syncs, plain_syncs, held, refused, refusals_due;
 static atomic_long syncs_until_failure, sync_errno;
@@ -43,6 +45,8 @@ static atomic_long syncs_until_failure, sync_errno;
 __attribute__((constructor)) static void read_settings(void) {
   sync_ms = atol(getenv("LIKE_MACOS_SYNC_MS") ?: "0");
   keys = atol(getenv("LIKE_MACOS_KEYS") ?: "0");
+  semaphores_max = atol(getenv("LIKE_MACOS_SEMAPHORES") ?: "10");
+  writer_ms = atol(getenv("LIKE_MACOS_WRITER_MS") ?: "0");
   is_serial = getenv("LIKE_MACOS_SERIAL") != NULL;
   const char *forbidden = getenv("LIKE_MACOS_FORBID") ?: "";
   forbids_semget = strcmp(forbidden, "semget") == 0;
@@ -135,7 +139,7 @@ int semctl(int set, int number, int command, ...) {
 /* LMDB takes or releases one semaphore in each call, always with SEM_UNDO. */
 int semop(int set, struct sembuf *operations, size_t count) {
   bool takes = operations[0].sem_op < 0;
-  if (takes && (++held > SEMAPHORES_MAX || refusals_due > 0)) {
+  if (takes && (++held > semaphores_max || refusals_due > 0)) {
     if (refusals_due > 0) refusals_due -= 1;
     held -= 1;
     refused += 1;
@@ -143,6 +147,7 @@ int semop(int set, struct sembuf *operations, size_t count) {
   }
   int result = syscall(SYS_semtimedop, set, operations, count, NULL);
   if (!takes || result != 0) held -= 1;
+  else if (writer_ms > 0 && operations[0].sem_num == WRITER_SEMAPHORE) usleep(writer_ms * 1000);
   return result;
 }
 

@@ -38,11 +38,11 @@ async function removeOwnSets(): Promise<void> {
 }
 
 testInImitation('five clusters of one thread never ask for an eleventh semaphore', run =>
-  run('clusters', { LIKE_MACOS_SYNC_MS: '50' }),
+  run('clusters', { LIKE_MACOS_WRITER_MS: '100' }),
 );
 
-testInImitation('five clusters in five worker threads share the ten semaphores, and no member fails', run =>
-  run('threads', { LIKE_MACOS_SYNC_MS: '50' }),
+testInImitation('two clusters in two worker threads share two semaphores, and no member fails', run =>
+  run('threads', { LIKE_MACOS_SEMAPHORES: '2', LIKE_MACOS_WRITER_MS: '50' }),
 );
 
 testInImitation('opening, committing and every kind of read wait for a refused semaphore', run => run('refusals'));

@@ -95,11 +95,9 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
   },
 
   async threads(directory) {
-    const workers = [1, 2, 3, 4, 5].map(
-      at => new Worker(import.meta.filename, { workerData: join(directory, `${at}`) }),
-    );
+    const workers = [1, 2].map(at => new Worker(import.meta.filename, { workerData: join(directory, `${at}`) }));
     await Promise.all(workers.map(worker => once(worker, 'exit')));
-    console.log(`${count('refused semaphores')} refusals`);
+    assert.ok(count('refused semaphores') > 0);
   },
 
   async refusals(directory) {
