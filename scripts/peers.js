@@ -1,7 +1,7 @@
 /**
  * Installs the real peers: the programs that the interoperability tests and the benchmarks run against.
  *
- *     npm run peers
+ *     npm run peers [-- --skip-soak]
  *
  * | What                                      | From                     | Into                           |
  * | ----------------------------------------- | ------------------------ | ------------------------------ |
@@ -17,13 +17,15 @@
  * | Kubernetes: its control plane and kubectl | micromamba (conda-forge) | node_modules/.cache/kubernetes |
  *
  * Skips what is already installed. Attempts every step, and exits with code 1 if any of them failed. `npm ci` deletes
- * node_modules/.cache, so run this script after it.
+ * node_modules/.cache, so run this script after it. `--skip-soak` omits controller-runtime, which takes minutes to
+ * compile and which only soak-only tests need.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const CACHE = join(ROOT, 'node_modules', '.cache');
@@ -169,7 +171,9 @@ async function fetchFromConda(folder, spec, program) {
   await run(['micromamba', 'create', '-q', '-y', '-p', target, '-c', 'conda-forge', ...[spec].flat()]);
 }
 
-const COMPILATIONS = { 'etcd 3.7': buildEtcd, 'controller-runtime': compileOperator };
+const { values } = parseArgs({ options: { 'skip-soak': { type: 'boolean' } } });
+
+const COMPILATIONS = { 'etcd 3.7': buildEtcd, ...(!values['skip-soak'] && { 'controller-runtime': compileOperator }) };
 
 const DOWNLOADS = {
   'Python clients': installPythonClients,
